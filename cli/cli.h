@@ -1,5 +1,8 @@
 /* cli.h - what the command line's verbs share: arguments, output, exit
- * codes. */
+ * codes.
+ *
+ * For a stale read, a verb uses a node without data only if no other node
+ * answers. */
 #ifndef CLI_CLI_H
 #define CLI_CLI_H
 

@@ -622,7 +622,7 @@ struct baton_event {
     const char *scope;  /* NS/GROUP or NS/GROUP/DEVICE */
     const char *device; /* of the session */
     const char *tab;
-    /* BATON_WATCH_EVENT: a name of EventKind in docs/reference/protocol.md,
+    /* BATON_WATCH_EVENT: a name of EventKind in proto/baton/v1/types.proto,
      * such as "GRANTED". BATON_GRANTED: "IDLE" if the session has no work for
      * the scope. BATON_LOST: "AWAITED" if a successor waits for it to stop. */
     const char *kind;

@@ -18,7 +18,11 @@
  * pool with programs if they lead() under its name.
  *
  * A client has at most one struct baton_slots, which one thread uses at a time.
- * The client's on_lost also reports contenders that the program never saw. */
+ * The client's on_lost also reports contenders that the program never saw.
+ *
+ * HASH in a slot's scope is the first 32 digits of a SHA-256: for slot 3 above,
+ * `printf video/encoders/3 | sha256sum`. Sessions in slots don't count as the
+ * group's devices or tabs. */
 #ifndef CLIENT_BATON_SLOTS_H
 #define CLIENT_BATON_SLOTS_H
 

@@ -14,7 +14,11 @@
  * maps hold only canonical names. The canonical form of a canonical name is the
  * name itself, in every locale. The Unicode tables are libunistring's, and
  * later versions can differ. So replicas never compute the form while they
- * apply an entry. */
+ * apply an entry.
+ *
+ * A cluster's name keeps the spelling from its bootstrap, and a browser sees
+ * its own device name in the original spelling. An HTTP path can't contain
+ * control characters, even before or after a name. */
 #ifndef DOMAIN_CANON_H
 #define DOMAIN_CANON_H
 

@@ -3,7 +3,18 @@
  *
  * Cron mails all output, so a healthy job must stay silent: on any number of
  * replicas, with a replica that starts late, and with a schedule that has gaps.
- * Only jobs.c calls it. Pure; owns nothing. */
+ * Only jobs.c calls it. Pure; owns nothing.
+ *
+ * A period in which nobody called, such as a weekend, gets no warning. A job
+ * that is called much more often than its period can get a false
+ * skipped_period.
+ *
+ * A daily run that daylight saving time drops is reported at once on the
+ * changeover dates of Europe, North America, Chile, Australia and New Zealand,
+ * and by the next run elsewhere. A key with four digits in a row may be a
+ * backfilled date, so it counts as fixed only if the job has been idle for more
+ * than a period. key_spelling compares with recent keys, and after 16 runs
+ * warns about every new key that isn't normalized. */
 #ifndef DOMAIN_JOB_WARNINGS_H
 #define DOMAIN_JOB_WARNINGS_H
 

@@ -13,7 +13,17 @@
  * An entry has 8 bytes: a digest of the run's key, whether the run finished,
  * and its attempt. A page is written before the record that counts it, so a
  * crash between the two loses nothing. The node searches the archive, so a call
- * moves only the record. Pure; owns nothing. */
+ * moves only the record. Pure; owns nothing.
+ *
+ * If the key comes from a period, the backoff after a failure is at most a
+ * quarter of that period. There is no backoff after a lost run, or once the
+ * failed run is no longer among the last 16. A lost run's late result is
+ * accepted until the key's next attempt begins.
+ *
+ * A timer may fire early by 1% of the period, and by at most half a second. A
+ * late call for an older period reports "failed" if that period's last attempt
+ * failed or was lost, and "finished" otherwise. If a job's period changes, the
+ * latest run counts for the new period in which it began. */
 #ifndef DOMAIN_JOBS_H
 #define DOMAIN_JOBS_H
 

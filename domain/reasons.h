@@ -2,7 +2,13 @@
  * (types.proto), as JSON, logs and libraries show them.
  *
  * All results are static. The value 0 gives "", and a value of a later release
- * gives "unknown". docs/operate/why.md lists the names. */
+ * gives "unknown". docs/operate/why.md lists the names.
+ *
+ * A tab can see a more specific reason than the history records: removing a
+ * `lead` callback aborts with `idle`, but is recorded as `closed` or
+ * `resigned`. A tab with `per: "device"` may go on leading offline after its
+ * term is recorded as `closed`. A partition's function that throws is restarted
+ * within the same term, so the history doesn't show the failure. */
 #ifndef DOMAIN_REASONS_H
 #define DOMAIN_REASONS_H
 

@@ -5,7 +5,10 @@
  * Nodes and relays report these facts, and the rules of health decide how long
  * a symptom must last. The windows and shares are those of the alerts in
  * deploy/monitoring/alerts.yml. Owns no memory. Zeroed memory has no samples.
- */
+ *
+ * A symptom becomes a finding one minute before the matching alert fires, and
+ * those alerts take 4 to 14 minutes. BatonDiskFillsUp is a forecast, so it
+ * fires before the finding disk_low appears. */
 #ifndef DOMAIN_SYMPTOMS_H
 #define DOMAIN_SYMPTOMS_H
 

@@ -1,7 +1,17 @@
 /* rules.h - the groups of rules, which health.c applies. Each needs `cs->best`.
  *
  * A new rule needs a kind (finding.h, finding_types.c), a row in
- * docs/reference/status.md, and a test. */
+ * docs/reference/status.md, and a test.
+ *
+ * A voter is healthy if it answers, and is the Raft leader or follows it. It
+ * must not lag or be quarantined, and its disk must be neither hung nor full.
+ * An alarm alone doesn't fail `baton health`, so that command can still guard a
+ * rolling change of election-ms, which raises an alarm.
+ *
+ * An idle node notices a hung disk only by its query for free space.
+ * relay_no_link appears only once a message needs the broken link.
+ * relay_refused ignores handshakes without a client certificate, because load
+ * balancers check ports that way. */
 #ifndef HEALTH_RULES_H
 #define HEALTH_RULES_H
 

@@ -1,5 +1,8 @@
 /* protocol.h - the limits of message fields, and the versions of the wire
- * protocol and of the commands in the log. */
+ * protocol and of the commands in the log.
+ *
+ * unit/log_meaning_test pins the policy's defaults and the registry's capacity,
+ * because changing either needs a new command version. */
 #ifndef PROTO_PROTOCOL_H
 #define PROTO_PROTOCOL_H
 

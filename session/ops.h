@@ -2,8 +2,8 @@
  *
  * A row says who sends the operation, which names it mentions, which fields
  * are refused, and what it does. The node reads it before it proposes a
- * command, and apply.c when it applies one. docs/internals/architecture.md,
- * "Add a command", lists the other files. */
+ * command, and apply.c when it applies one. CONTRIBUTING.md, "Add a command",
+ * lists the other files. */
 #ifndef SESSION_OPS_H
 #define SESSION_OPS_H
 

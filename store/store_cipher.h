@@ -15,7 +15,11 @@
  * LMDB never sees a plaintext, so its free pages have none. Its keys are clear:
  * they are indexes, and for rows a kind with numbers (session/table/rows.h).
  *
- * Functions return 0, errno, an LMDB code or STORE_DAMAGED. */
+ * Functions return 0, errno, an LMDB code or STORE_DAMAGED.
+ *
+ * A node decrypts data before it sends that data to another node or to `baton
+ * snapshot save`, and the receiver encrypts it with its own key. A snapshot can
+ * therefore use a key that no node has. */
 #ifndef STORE_STORE_CIPHER_H
 #define STORE_STORE_CIPHER_H
 

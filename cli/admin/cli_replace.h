@@ -7,7 +7,14 @@
  * Each step follows from a new status of the cluster, and names the
  * configuration that it has seen. So the command keeps nothing that an
  * interruption could lose. A node that is up is removed only as its successor
- * gets the vote. */
+ * gets the vote.
+ *
+ * With the same addresses or number, the command proceeds only if the Raft
+ * leader can't reach the old node and the new node is ready. The new node has
+ * three election timeouts to answer. Reusing a number needs all other nodes,
+ * because each must discard the log entries that refer to the old node. The new
+ * node then starts from a snapshot, so it lacks older events. The command also
+ * waits until the new node has copied the timeline. */
 #ifndef CLI_ADMIN_CLI_REPLACE_H
 #define CLI_ADMIN_CLI_REPLACE_H
 

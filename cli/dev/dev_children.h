@@ -5,7 +5,10 @@
  *                '----ends by itself--> down, until the next `baton dev`
  *
  * The kernel kills the children when this process ends. Each has a session of
- * its own, so Ctrl-C reaches only this process, which stops them in order. */
+ * its own, so Ctrl-C reaches only this process, which stops them in order.
+ *
+ * SIGINT, SIGTERM and SIGHUP all cause that orderly stop, with exit code 0.
+ * Under npx, `baton dev` also stops when SIGTERM ends npm. */
 #ifndef CLI_DEV_DEV_CHILDREN_H
 #define CLI_DEV_DEV_CHILDREN_H
 

@@ -1,8 +1,19 @@
 /* dev_control.h - the HTTP routes behind the demo's page: tokens, the fenced
- * counter, the children's states, and faults. docs/reference/dev.md lists them.
+ * counter, the children's states, and faults. docs/reference/dev.md lists the
+ * routes for tokens and faults. Only the demo needs the others:
  *
- * They sign any token and kill processes, and a browser lets any site send
- * requests to loopback. So a request must pass two checks:
+ *     POST /write     (user, writer, epoch, leading, sentAt) increments the
+ *                     user's counter; 409 for an outdated epoch
+ *     GET /count      (user) the counter, its refused writes, and any overlap
+ *                     between two leaders
+ *     GET /machines   the state of each node and relay
+ *     GET /events     (user) streams /count and /machines. When it closes,
+ *                     devices named USER.* go back online
+ *     GET /wires      (device) counts the device's connections through the
+ *                     simulated network
+ *
+ * The routes sign any token and kill processes, and a browser lets any site
+ * send requests to loopback. So a request must pass two checks:
  *
  *    Host     is this server by address or as localhost: no DNS rebinding
  *    Origin   is absent, or a relay's. Browsers send it with each POST, and

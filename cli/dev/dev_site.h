@@ -10,7 +10,11 @@
  *    DATA/single                the same for the node that runs alone
  *
  * A node's data name its cluster's members. So the single node has a folder of
- * its own, and --nodes may differ from one start to the next. */
+ * its own, and --nodes may differ from one start to the next.
+ *
+ * The lock on `pid` keeps a second instance out of the folder. A file named
+ * `jobs` that the user created is left alone. `./dev down --wipe` deletes the
+ * secret too. */
 #ifndef CLI_DEV_DEV_SITE_H
 #define CLI_DEV_DEV_SITE_H
 

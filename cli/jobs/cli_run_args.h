@@ -2,7 +2,11 @@
  *
  * A finished key never runs again. So a mistake that yields a constant key,
  * such as 1d for @1d, would silently stop a job after its first run. KEY is
- * checked for such mistakes, while --key accepts any text. Owns nothing. */
+ * checked for such mistakes, while --key accepts any text. Owns nothing.
+ *
+ * The check refuses an empty key, an unexpanded $VARIABLE, a period without its
+ * @, a program's path, and stray spaces. --time-zone doesn't change the
+ * command's TZ. */
 #ifndef CLI_JOBS_CLI_RUN_ARGS_H
 #define CLI_JOBS_CLI_RUN_ARGS_H
 

@@ -2,7 +2,10 @@
  *
  * The reader connects only for the step `hear`; the writer takes the others.
  * Its tab leads a device with a random name, so several probes can share the
- * user. Its key has a time to live, in case the probe can't delete it. */
+ * user. Its key has a time to live, in case the probe can't delete it.
+ *
+ * A probe leaves behind only the tombstone of its key and, with a webhook, the
+ * user's device list. */
 #ifndef CLI_PROBE_PROBE_RUN_H
 #define CLI_PROBE_PROBE_RUN_H
 

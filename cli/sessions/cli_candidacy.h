@@ -5,7 +5,11 @@
  * their states. If COMMAND never began, the guard closes them instead. A
  * session whose open had no answer yet ends with the lease.
  *
- * Only elect writes, and the guard reads only after elect's end. */
+ * Only elect writes, and the guard reads only after elect's end.
+ *
+ * If the whole machine crashes, its waiting sessions can still be elected until
+ * --ttl expires, and a state that is handed to them is lost. --max-run and
+ * --wait aren't available with --partitions. */
 #ifndef CLI_SESSIONS_CLI_CANDIDACY_H
 #define CLI_SESSIONS_CLI_CANDIDACY_H
 

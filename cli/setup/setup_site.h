@@ -6,7 +6,24 @@
  *    nodeN/  relayN/  admin/  client-NAME/     each goes to one machine
  *
  * Each of the others is made from authority/ alone. Failures go into
- * site->s. */
+ * site->s.
+ *
+ * The generated files are readable only by their owner. `cert renew`, `rotate`
+ * and `retire` change only the `*.pem` files and `ca.key`, and `retire` refuses
+ * while a subfolder still has a certificate from the old CA. `grow`, `join` and
+ * `rekey` also run `sync`. `verify` warns about a snapshot that is two or more
+ * days old, and its temporary node listens on loopback under another cluster
+ * name. `baton auth` looks for the folder above the files of the current
+ * context, and then at ./cluster. After the identity `relay` is removed from
+ * the cluster, authority/relay.token must be deleted by hand.
+ *
+ * `baton cert issue` adds a new node to cluster.conf, and appends nodes.conf or
+ * relays.conf to the new settings. `renew` refuses a certificate of another CA.
+ * `setup grow` skips machines that are already listed with the same ports.
+ * `setup verify` picks the newest snapshot by the time in a scheduled
+ * snapshot's name, or else by the file's date. A token rotation leaves alone a
+ * relay folder that holds another identity's token. install.sh recognizes its
+ * own earlier installation by the first line of the settings file. */
 #ifndef CLI_SETUP_SETUP_SITE_H
 #define CLI_SETUP_SETUP_SITE_H
 

@@ -3,7 +3,13 @@
  * All of these are groups, so such a user's pages contend for the servers'
  * lock. The nodes' statuses don't show that. This search reads the open
  * sessions and the jobs of each namespace, and only `baton doctor` pays for it.
- */
+ *
+ * Some apps share leadership between servers and browsers on purpose. The
+ * search therefore looks only at the leadership of a whole user, and ignores
+ * named roles such as `lead("sync")`, semaphores, rooms, and sessions that only
+ * observe. It also ignores servers that report device capabilities or a
+ * negative priority, because such servers are meant to compete with
+ * browsers. */
 #ifndef CLI_STATUS_CLI_COLLISIONS_H
 #define CLI_STATUS_CLI_COLLISIONS_H
 

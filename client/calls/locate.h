@@ -7,7 +7,17 @@
  * A cluster without a map costs no request. While the client asks, its calls
  * and watches wait, so it has no lease or revision that a change of cluster
  * would void. It changes once at most, and only on the default cluster's word.
- * struct baton owns it; its lock guards it. */
+ * struct baton owns it; its lock guards it.
+ *
+ * If the clusters store no map, a client uses its own map and warns. It ignores
+ * a map of its own that lists only the default cluster. If the stored map
+ * differs and the client's map points to the default cluster, the client warns
+ * and follows the stored map. If the client's map points elsewhere, that
+ * cluster refuses the request. A request without a namespace gets data only
+ * from the contacted cluster.
+ *
+ * A client sends its credentials only to its own endpoints, to that cluster's
+ * members, and to endpoints that an admin stored in the map. */
 #ifndef CLIENT_CALLS_LOCATE_H
 #define CLIENT_CALLS_LOCATE_H
 

@@ -1,7 +1,15 @@
 /* story.h - a group's sessions, terms and changes within a time, from the facts
  * of a finished search.
  *
- * A story owns its lists, and points into the search, which must outlast it. */
+ * A story owns its lists, and points into the search, which must outlast it.
+ *
+ * If a session goes silent within a minute after an outage, the story names the
+ * outage as a possible cause. After all nodes crashed, the real outage may have
+ * begun up to 15 s later than reported, and a wrong clock can hide or invent an
+ * outage. After a restore, the story shows the times of the backup and of the
+ * restore. Erasing a user removes the user's names and reasons, but in a room
+ * the next leader's entry still says why "an unknown session" stopped
+ * leading. */
 #ifndef HEALTH_WHY_STORY_H
 #define HEALTH_WHY_STORY_H
 

@@ -7,7 +7,18 @@
  *   the loop <-- backup_look <-- the report
  *
  * The folder may hang for ever: the loop never touches it, and nobody waits for
- * the thread. Its files are the only record of the schedule. */
+ * the thread. Its files are the only record of the schedule.
+ *
+ * A majority must confirm that a scheduled snapshot is current. The snapshot
+ * has the saving node's event history, which is shorter on a node that joined
+ * later. Its timeline is complete.
+ *
+ * At startup, the node verifies its newest snapshot, and schedules the next
+ * snapshot for backup-every after it. It takes a snapshot immediately if the
+ * newest is missing, damaged, from another generation, or not encrypted with
+ * the node's current key. A damaged file is logged as backup_failed. A failed
+ * backup is retried with exponential backoff, from 1 s up to 10 minutes or
+ * backup-every, whichever is shorter. */
 #ifndef NODE_BACKUP_BACKUP_H
 #define NODE_BACKUP_BACKUP_H
 

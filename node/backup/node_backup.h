@@ -5,7 +5,11 @@
  * Only the Raft leader can add an event. So a follower repeats the text in its
  * frames to the leader, until it has applied that event.
  *
- * Owner of `struct backups`. */
+ * Owner of `struct backups`.
+ *
+ * The event is cluster_changed, with the file name and an actor such as node:2.
+ * A Raft election can duplicate it, and it is missing if the node stops
+ * first. */
 #ifndef NODE_BACKUP_NODE_BACKUP_H
 #define NODE_BACKUP_NODE_BACKUP_H
 

@@ -9,7 +9,10 @@
  * Some commands pass even an empty bucket: see session/exempt.h.
  *
  * Owner of `struct meters`. There are twice as many meters as namespaces, and
- * a new name takes the least recently used one. */
+ * a new name takes the least recently used one.
+ *
+ * If a tab's update of its capabilities is refused, the relay retries it after
+ * the tab next answers a ping. */
 #ifndef NODE_CLIENTS_NODE_METERS_H
 #define NODE_CLIENTS_NODE_METERS_H
 

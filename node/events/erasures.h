@@ -14,7 +14,10 @@
  * user's own events are those that name one of that user's devices
  * (domain/room.h).
  *
- * Owns no memory. Invariant: `all` is sorted by key. */
+ * Owns no memory. Invariant: `all` is sorted by key.
+ *
+ * Erasing also removes the actors from a group's events, but the erasure's own
+ * event keeps its actor. */
 #ifndef NODE_EVENTS_ERASURES_H
 #define NODE_EVENTS_ERASURES_H
 

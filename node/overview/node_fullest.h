@@ -4,7 +4,10 @@
  * A survey passes over all namespaces, a part at each look, and keeps only the
  * names of the fullest. So no reader's cost grows with their number.
  *
- * Owner of `struct survey`. */
+ * Owner of `struct survey`.
+ *
+ * The alarm, for a namespace above 80% of a limit, is logged but doesn't count
+ * in the metric baton_alarms. */
 #ifndef NODE_OVERVIEW_NODE_FULLEST_H
 #define NODE_OVERVIEW_NODE_FULLEST_H
 

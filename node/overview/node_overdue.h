@@ -2,7 +2,9 @@
  *
  * A survey passes over all groups with shared data, a part at each look. It
  * needs only the jobs' records, so it works without any caller, and after a
- * restart. Owner of `struct overdue_survey`. */
+ * restart. Owner of `struct overdue_survey`.
+ *
+ * A survey of a million groups takes up to two minutes. */
 #ifndef NODE_OVERVIEW_NODE_OVERDUE_H
 #define NODE_OVERVIEW_NODE_OVERDUE_H
 

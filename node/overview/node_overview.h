@@ -5,7 +5,14 @@
  *    recent_events.h  recent events, false claims
  *    node_fullest.h   the namespaces that are nearest to a limit
  *
- * Each part has a fixed size, so the cost doesn't grow with the registry. */
+ * Each part has a fixed size, so the cost doesn't grow with the registry.
+ *
+ * A follower charts its own lag, and the Raft leader charts the highest lag.
+ * Samples leave out the log that a node replays at startup. The page lists the
+ * first 20 leaders, and the ten largest groups of each of the fullest
+ * namespaces; `baton top` omits those groups. `baton top` takes charts,
+ * elections and false claims from the Raft leader, unless another node has more
+ * of the last hour. */
 #ifndef NODE_OVERVIEW_NODE_OVERVIEW_H
 #define NODE_OVERVIEW_NODE_OVERVIEW_H
 

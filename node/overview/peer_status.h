@@ -5,7 +5,11 @@
  * read. The frames (PEER_STATUS) bypass Raft and have no term, so a node whose
  * disk hangs still asks and answers.
  *
- * Owner of `struct peer_statuses`. */
+ * Owner of `struct peer_statuses`.
+ *
+ * While it asks, a node does so every second. A peer that no node reaches
+ * counts as down. Without a Raft leader, a node only knows which nodes it can
+ * reach itself. */
 #ifndef NODE_OVERVIEW_PEER_STATUS_H
 #define NODE_OVERVIEW_PEER_STATUS_H
 

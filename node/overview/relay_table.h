@@ -12,7 +12,10 @@
  * tells when it stopped.
  *
  * Refusals have their own places, so a stranger can't displace a relay. Zeroed
- * memory is an empty table. */
+ * memory is an empty table.
+ *
+ * The table is only in memory, so a restarted node needs 30 s to report
+ * relays_stopped again. */
 #ifndef NODE_OVERVIEW_RELAY_TABLE_H
 #define NODE_OVERVIEW_RELAY_TABLE_H
 

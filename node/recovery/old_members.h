@@ -2,7 +2,19 @@
  * replaces, and the nodes that it must wait for.
  *
  * Settings needn't follow a change of members. So the newest configuration
- * counts, from the snapshot or from any node's old data. Owns no memory. */
+ * counts, from the snapshot or from any node's old data. Owns no memory.
+ *
+ * Members of a cluster with another name are ignored, and so are nodes in
+ * --without. The restore waits for a member that is in `peers`, and for any
+ * node that has already taken part.
+ *
+ * It also waits for a member that isn't in `peers`, unless the membership has
+ * never changed: that node was left out on purpose.
+ *
+ * It waits for a non-member in `peers` if the membership has never changed or
+ * is unknown. Otherwise, that node counts as removed, provided that old data
+ * confirms the removal or more nodes are present than absent. Any other node
+ * has three seconds to join. */
 #ifndef NODE_RECOVERY_OLD_MEMBERS_H
 #define NODE_RECOVERY_OLD_MEMBERS_H
 

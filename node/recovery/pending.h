@@ -4,7 +4,11 @@
  *
  * The file has the founders that were agreed on, if any, so that the next
  * attempt waits for them. The caller holds the directory's lock for changes,
- * which return 0 or errno. */
+ * which return 0 or errno.
+ *
+ * The restore creates the file once it has written the new data. It creates the
+ * file at its very start if the node has no readable data, or may be unknown to
+ * the other nodes. */
 #ifndef NODE_RECOVERY_PENDING_H
 #define NODE_RECOVERY_PENDING_H
 

@@ -16,7 +16,9 @@
  * stopped, and the last offer is from a time after their last epoch.
  *
  * Calls that wait print the nodes that they wait for, and end in ten minutes.
- */
+ *
+ * Every node gets the whole history, so any majority can start without the
+ * rest. */
 #ifndef NODE_RECOVERY_RESTORE_BARRIER_H
 #define NODE_RECOVERY_RESTORE_BARRIER_H
 

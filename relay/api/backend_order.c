@@ -13,7 +13,11 @@
  * This relay is a *source* that numbers their writes. It also states `since`, a
  * revision at which the caller still waited. The cluster refuses the write as
  * late if another source has written after `since`. The relay then retries with
- * a newer revision, but only if the caller still waits. */
+ * a newer revision, but only if the caller still waits.
+ *
+ * Once the original message or version is gone, the cluster treats a known `id`
+ * as a retry only if the data is the same: `data`, `kind` and the recipients,
+ * or `value`, or `rights`. JSON formatting doesn't count (json_hash.h). */
 #include <string.h>
 
 #include <xxhash.h>

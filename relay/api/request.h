@@ -5,7 +5,12 @@
  * A message's data and a key's value stay the text that the caller wrote, so
  * that no number loses digits and no string changes. A field with null counts
  * as missing, unless it's the operation's only data. Any other unknown field is
- * an error. A name or id that is a whole number stands for its digits. */
+ * an error. A name or id that is a whole number stands for its digits.
+ *
+ * Such a number is never rounded. If it has a fraction or an exponent (42.0),
+ * it must be below 2^53. A lone UTF-16 surrogate is preserved in `data` and
+ * `value`, refused in `user` and `room`, and becomes U+FFFD in other fields. A
+ * UTF-8 byte order mark is skipped, and a UTF-16 body is refused. */
 #ifndef RELAY_API_REQUEST_H
 #define RELAY_API_REQUEST_H
 

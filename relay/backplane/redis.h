@@ -20,7 +20,11 @@
  * prefix, and sends that relay's mail there. If the ACL allows only the legacy
  * prefix, all mail uses it.
  *
- * The functions work as in backplane.h. */
+ * The functions work as in backplane.h.
+ *
+ * If a receiving relay loses its subscription, later sends to it fail with
+ * UNAVAILABLE on a single Redis server. With Redis Cluster, that relay
+ * subscribes again at once. */
 #ifndef RELAY_BACKPLANE_REDIS_H
 #define RELAY_BACKPLANE_REDIS_H
 

@@ -12,7 +12,10 @@
  * leases, jobs and streams refer to it.
  *
  * A cluster refuses a namespace before another cluster serves it
- * (session/placement.h), so a relay with an old map does no harm. */
+ * (session/placement.h), so a relay with an old map does no harm.
+ *
+ * When a namespace moves, the relay closes that namespace's connections, and
+ * the browsers reconnect. */
 #ifndef RELAY_CLUSTER_MAPPING_H
 #define RELAY_CLUSTER_MAPPING_H
 

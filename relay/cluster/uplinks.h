@@ -19,7 +19,10 @@
  * clusters share a channel, and a relay drops the other cluster's mail.
  *
  * Only this module changes the fields, except where a comment says
- * otherwise. */
+ * otherwise.
+ *
+ * Every cluster in the map costs a lease, watches and threads, even if no
+ * browser uses it. */
 #ifndef RELAY_CLUSTER_UPLINKS_H
 #define RELAY_CLUSTER_UPLINKS_H
 

@@ -8,7 +8,12 @@
  * the addresses. Without those, and for a proxy or a redirect, libcurl still
  * resolves by itself.
  *
- * One thread at a time uses a client. */
+ * One thread at a time uses a client.
+ *
+ * keys-url is resolved before each fetch. The other URLs are resolved every 30
+ * s, and after a request without a response. Connections that were opened
+ * before a timeout aren't reused. If a CA file changes, new connections use its
+ * new contents within 10 s. */
 #ifndef RELAY_COMMON_HTTP_CLIENT_H
 #define RELAY_COMMON_HTTP_CLIENT_H
 

@@ -24,7 +24,12 @@
  * login service doesn't make it.
  *
  * The name in a setting may be a path into objects: `firebase.tenant`. A claim
- * with exactly that name comes first, at each level, so names may have dots. */
+ * with exactly that name comes first, at each level, so names may have dots.
+ *
+ * Login services write claims in different ways. So `scope` may be a string or
+ * a list, a name may be an integer, and a timestamp may have a fraction. A
+ * token may have one audience, several or none, and the issuer matches with or
+ * without a trailing slash. */
 #ifndef RELAY_TOKEN_TOKEN_CLAIMS_H
 #define RELAY_TOKEN_TOKEN_CLAIMS_H
 

@@ -12,7 +12,11 @@
  * nonce. Its proof names the session instead, which ends only once.
  *
  * relay.proto has the signed texts. They have line breaks, so none is a JWT
- * that the same key might sign for a login service. Owns no memory. */
+ * that the same key might sign for a login service. Owns no memory.
+ *
+ * A renewed token must name the same key as the previous token, or the relay
+ * closes the connection with 4101. Other kinds of `cnf` claim, such as
+ * x5t#S256, are ignored. */
 #ifndef RELAY_TOKEN_TOKEN_PROOF_H
 #define RELAY_TOKEN_TOKEN_PROOF_H
 

@@ -19,7 +19,14 @@
  * the page. Only the page retries.
  *
  * struct backend embeds the state below, and backend_turn() drives it. Only
- * webhook.c runs code on another thread. */
+ * webhook.c runs code on another thread.
+ *
+ * A stopping relay uses drain-ms to deliver its queued calls, 64 at a time
+ * instead of 16. It doesn't wait for backoff or rechecks, but honors
+ * Retry-After. It logs the remaining calls as webhook_lost.
+ *
+ * The list of a user's devices (absent.c) is the hidden key .baton/devices,
+ * which counts toward the policy's limits. */
 #ifndef RELAY_WEBHOOK_OUTBOUND_H
 #define RELAY_WEBHOOK_OUTBOUND_H
 

@@ -19,7 +19,7 @@ import (
 	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
-// docs/reference/libraries.md has the rules for attempts and retries.
+// docs/internals/server-libraries.md has the rules for attempts and retries.
 const (
 	// A relay that adds so much to a request's own waiting counts as failed.
 	patience, patienceMax = 2 * time.Second, 10 * time.Second

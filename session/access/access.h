@@ -42,7 +42,12 @@
  *
  * The functions below don't change the registry. They refer to an identity by
  * its pool index (0: none), which is valid until access_rules() changes or the
- * registry is loaded again. */
+ * registry is loaded again.
+ *
+ * To rotate an admin's token, use the new token to retire the old token: no
+ * change may remove admin access from the credential that makes it. Relays need
+ * `policy` on baton-claims only once, when the first relay configures that
+ * namespace. */
 #ifndef SESSION_ACCESS_ACCESS_H
 #define SESSION_ACCESS_ACCESS_H
 

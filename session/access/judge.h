@@ -5,7 +5,18 @@
  * which is enough: their owner and namespace never change. An id that isn't
  * applied yet, or a session in a namespace on which the identity has no verb,
  * is replaced in the request by an id that never exists. The answer is then the
- * same as for a wrong id, and tells nothing about another tenant. */
+ * same as for a wrong id, and tells nothing about another tenant.
+ *
+ * Only the identity that opened a lease may renew it or send commands with it.
+ * Other identities may watch the lease if they have `read` on `*`. A client
+ * that opened its lease before it had its identity is refused too ("may not use
+ * lease"), and opens a new lease within one TTL.
+ *
+ * A node that lags or is cut off may have outdated rules. It answers
+ * UNAVAILABLE instead of refusing, so that the client tries another node.
+ *
+ * Forgetting a user also releases that user's reservations in baton-claims, and
+ * needs no verb on that namespace. */
 #ifndef SESSION_ACCESS_JUDGE_H
 #define SESSION_ACCESS_JUDGE_H
 

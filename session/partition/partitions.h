@@ -39,7 +39,18 @@
  *
  *   table.c   creates, finds, removes and checks partitions
  *   shares.c  computes how many partitions each worker should have
- *   moves.c   grants partitions, and runs their hand-offs */
+ *   moves.c   grants partitions, and runs their hand-offs
+ *
+ * A worker can't be an observer or idle. Other sessions of the group can't use
+ * the device name "partitions" or a partition's name. While more than 3,072 of
+ * the cluster's 4,096 states are in use, a group's next hand-offs evict its
+ * states that are 3 s old, and pause until then. States that don't fit into
+ * shared data and wait for a restart are dropped after the grace, at most 60 s,
+ * without a report. After `baton forget`, the workers open again, and their
+ * partitions wait one TTL.
+ *
+ * Partitions count against sessions_max, but `baton limits` doesn't show them
+ * as sessions. */
 #ifndef SESSION_PARTITION_PARTITIONS_H
 #define SESSION_PARTITION_PARTITIONS_H
 

@@ -14,7 +14,9 @@
  * the same workers everywhere. So a small group with equal weights deals its
  * partitions out like cards, in the order of the workers' processes. It begins
  * where the namespace's earlier groups have stopped: its *rotation* is the
- * number of partitions that the namespace had before it. */
+ * number of partitions that the namespace had before it.
+ *
+ * A group counts as small only if it also has at most 16 partitions. */
 #ifndef SESSION_PARTITION_SHARES_H
 #define SESSION_PARTITION_SHARES_H
 

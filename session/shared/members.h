@@ -6,7 +6,11 @@
  *
  * An index by user would cost memory for each item. So a Forget walks the
  * namespace's group data, oldest first, and one part in each entry. It ends
- * before the first group whose data is newer than the Forget. */
+ * before the first group whose data is newer than the Forget.
+ *
+ * The user's writes and kept messages that are still in flight are refused.
+ * Relays drop the user from presence within seconds, but a member who resumes
+ * from an earlier revision may still hear that the user led or left. */
 #ifndef SESSION_SHARED_MEMBERS_H
 #define SESSION_SHARED_MEMBERS_H
 

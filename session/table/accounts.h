@@ -6,7 +6,9 @@
  * no name is stored, and two names rarely have to divide one share. The hash 0
  * is for objects without a known owner: they have no share.
  *
- * The counts follow from the objects, and have no rows. */
+ * The counts follow from the objects, and have no rows.
+ *
+ * About one pair of names in 1,000 has the same account. */
 #ifndef SESSION_TABLE_ACCOUNTS_H
 #define SESSION_TABLE_ACCOUNTS_H
 

@@ -1,5 +1,5 @@
-"""The rules for connections and retries (docs/reference/libraries.md): calls,
-sessions and watches go on while a working path exists."""
+"""The rules for connections and retries (docs/internals/server-libraries.md):
+calls, sessions and watches go on while a working path exists."""
 from __future__ import annotations
 
 import os

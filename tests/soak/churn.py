@@ -3,7 +3,7 @@
 off while users, rooms, roles, jobs, watches and namespaces come and go.
 
 Small settings let the nodes' buffers fill during a warm-up
-(docs/reference/sizing.md lists them). Steady growth after that is a leak. The
+(docs/internals/soak.md lists them). Steady growth after that is a leak. The
 test counts visits instead of time, so a slow machine only makes it longer."""
 import argparse
 import os

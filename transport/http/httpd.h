@@ -16,7 +16,14 @@
  * The server faces the internet. Each wait for a client has a time limit, and
  * all buffers are under a cap. When connections or memory run short, the client
  * that has waited longest loses its place. So slow or silent clients can't keep
- * out others. */
+ * out others.
+ *
+ * A client that has closed its sending side still gets its responses. HTTP/1.1
+ * requests need a Host header.
+ *
+ * TLS sessions resume with tickets. Each process has its own ticket key, which
+ * changes every six hours and with the certificate. So a client that moves to
+ * another relay makes a full handshake. */
 #ifndef TRANSPORT_HTTP_HTTPD_H
 #define TRANSPORT_HTTP_HTTPD_H
 

@@ -10,7 +10,12 @@
  * Within the cluster, host names don't count: every certificate of the
  * cluster's authority is trusted, wherever its owner runs. But an authority
  * with the unit (OU) TLS_UNIT_AUTHORITY gives its nodes TLS_UNIT_NODE, and its
- * other certificates don't pass as a node's. Any thread may use an identity. */
+ * other certificates don't pass as a node's. Any thread may use an identity.
+ *
+ * A CA needs the keyUsage extension, because Python 3.13 rejects a CA without
+ * it. The certificate and key may be symbolic links, and needn't change at the
+ * same instant. A handshake without a client certificate, such as a health
+ * check, doesn't count toward the alert BatonTlsRefused. */
 #ifndef TRANSPORT_TLS_TLS_H
 #define TRANSPORT_TLS_TLS_H
 

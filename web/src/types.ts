@@ -346,6 +346,10 @@ export interface Options {
    * This is the default on SvelteKit and Next.js servers, unless the call has a
    * relay URL and either a `device` or a token. Pass false if your server code
    * needs a working client.
+   *
+   * If the `token` function fails on the server, other than by a relative URL,
+   * or takes over 5 seconds, the client is inert too. Its writes and messages
+   * then reject instead of being ignored.
    */
   ssr?: boolean;
   /** Restricts whether this tab or this device can be elected. */

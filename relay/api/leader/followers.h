@@ -10,7 +10,9 @@
  * An event about the scope (group_watch.h) begins another read. If that shows
  * news or fails, all followers in `waiting` get their answers. So each answer
  * comes from a read that began after the request's arrival. A follower that
- * changes relays never sees an older holder or value. */
+ * changes relays never sees an older holder or value.
+ *
+ * Followers get 503 while the cluster refuses their namespace's watch. */
 #ifndef RELAY_API_LEADER_FOLLOWERS_H
 #define RELAY_API_LEADER_FOLLOWERS_H
 

@@ -4,7 +4,11 @@
  * The rights are the value of a hidden key in the user's own state, which
  * relays read when the user joins. So both routes turn their request into a
  * write of that key. A removal writes empty rights instead of deleting the key,
- * because without the key the user's token would decide. */
+ * because without the key the user's token would decide.
+ *
+ * The key is named by a digest of the room. A removal may exceed the
+ * namespace's quota by 1/64 of its shared_bytes or by 64 KiB, whichever is
+ * more. Otherwise, a member could avoid removal by filling the namespace. */
 #include <stdlib.h>
 #include <string.h>
 

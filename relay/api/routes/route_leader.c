@@ -3,7 +3,10 @@
  *
  * Several readers work through the list in parallel, each with one user at a
  * time (leader/leader_read.h). The last reader that finishes ends the job. A
- * request that waits for a change goes to leader/followers.h instead. */
+ * request that waits for a change goes to leader/followers.h instead.
+ *
+ * Each user is read separately, so the results of a list can reflect different
+ * moments. */
 #include <stdlib.h>
 #include <string.h>
 

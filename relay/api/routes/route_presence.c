@@ -4,7 +4,12 @@
  * The job subscribes to the group at the hub, the part of the relay that serves
  * pages. Activities and frozen devices aren't in the cluster's log, so the hub
  * then gathers them from the group's other relays. The answer is the hub's View
- * of the group, as JSON. */
+ * of the group, as JSON.
+ *
+ * The relay follows the group until 15 s after the last request for presence or
+ * a direct message. The first request can take 5 s, because the relay must load
+ * the group. A frozen device has no session, so only relays that learned of the
+ * freeze list it. */
 #include <stdlib.h>
 
 #include "client/system.h"

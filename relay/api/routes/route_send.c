@@ -15,7 +15,12 @@
  * can recognize a repeated direct message: record_id() uses the message's id as
  * that of a write to a hidden key. But a relay can fail between recording the
  * id and sending. So a repeat succeeds only if the first attempt has left a
- * *receipt* in the cluster. */
+ * *receipt* in the cluster.
+ *
+ * For a direct message, the `id` alone identifies a repeat, whatever the data.
+ * The hidden key, .baton/sent, counts toward the policy's limits. The page's
+ * handler sees an empty `from.device`. A request ends about a second after its
+ * HTTP connection closes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

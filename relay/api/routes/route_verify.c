@@ -9,7 +9,10 @@
  *   on_verified() --false--> on_history() --> on_claimed() --> answer()
  *
  * If the request names no role, a refusal also lists the group's named roles.
- */
+ *
+ * Some false claims aren't recorded: an immediate repeat, epoch 0, a claim for
+ * a scope without sessions, and a named role's current epoch that was sent
+ * without `role`. */
 #include <string.h>
 
 #include "client/calls/calls.h"

@@ -18,7 +18,17 @@
  *
  * A new field needs a member in struct api_request (request.h). ./dev fmt
  * updates the manual's tables. /v1/demote in route_operate.c is a short
- * example. */
+ * example.
+ *
+ * Under access control, the relay needs `read` for /v1/leader, /v1/presence,
+ * /v1/verify and direct messages. It also needs `write` for a direct message
+ * with an `id`, and `lead` to record a failed /v1/verify. /v1/demote needs
+ * `pass`, /v1/handoff needs `pass` and `read`, and /v1/forget needs `write`,
+ * `pass` and `read`.
+ *
+ * Without a majority, the relay checks the tokens for /v1/leader and
+ * /v1/presence against the revocations that it already knows. It serves no
+ * other route then. */
 #ifndef RELAY_API_ROUTES_ROUTES_H
 #define RELAY_API_ROUTES_ROUTES_H
 

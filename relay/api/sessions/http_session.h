@@ -27,7 +27,12 @@
  * close, the close would succeed, and a successor would begin during B's right.
  *
  * Roles come from events, and from the session's row: its description in the
- * answer to a read. These overtake each other, so the higher revision wins. */
+ * answer to a read. These overtake each other, so the higher revision wins.
+ *
+ * A silent partition worker is detached at its TTL, which takes one of the
+ * cluster's leases. While three quarters of leases_max are in use, the worker
+ * is closed instead. A detached worker keeps its partitions if it renews within
+ * holder_grace_ms, and gets a new share within session_grace_ms. */
 #ifndef RELAY_API_SESSIONS_HTTP_SESSION_H
 #define RELAY_API_SESSIONS_HTTP_SESSION_H
 

@@ -4,7 +4,18 @@
  *
  * An *operation* is the request's work for one session. In a *round*, each
  * operation makes at most one call to the cluster. A request's *owner* is its
- * namespace and user, who get a fair share of each limit. */
+ * namespace and user, who get a fair share of each limit.
+ *
+ * A request with a list fails as a whole only if every session fails with an
+ * error other than EXPIRED. For `close`, one such error is enough.
+ *
+ * If the caller hangs up while `open` waits, the relay opens no session, or
+ * closes the new session unless a retry has received it. A caller that
+ * half-closes must do so within 250 ms of its request, and gets 503 if the
+ * relay begins that `open` more than a second late. If a retried `try` finds
+ * the first attempt's session without a right at another relay, that session
+ * lasts for its TTL. After a change of relay, the close that follows a dropped
+ * waiting renewal also waits for the length of one right. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

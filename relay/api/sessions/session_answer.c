@@ -7,7 +7,19 @@
  * can find out what is news to that caller.
  *
  * A *grant* is the cluster's decision that a session holds a baton. A *worker*
- * is a session that holds numbered partitions. */
+ * is a session that holds numbered partitions.
+ *
+ * A plain session is opened with only `user`, `device`, `ttl_ms` and
+ * `priority`. If it is renewed with only `session`, its answer has only
+ * `session`, `ttl_ms`, `leads`, `epoch` and `leads_ms`. Its right is 98% of the
+ * shortest of its TTL, the policy's yield_ms and the rest of a hand-off. The
+ * remaining time of the relay's lease limits every right.
+ *
+ * If an epoch returns after an answer without it, the relay had lost contact
+ * with the cluster, and nobody else led in between.
+ *
+ * One answer carries up to 1 MiB of states. Further grants appear in the next
+ * answer. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,22 @@
 /* session_command.h - decides which commands an operation sends in STAGE_ACT,
  * and builds them. session_op.c steps through the actions and handles the
  * replies. These functions never change the operation, and need
- * op->watch.session to be set. */
+ * op->watch.session to be set.
+ *
+ * With `device_baton`, the caller confirms each election that shows `yield_ms`:
+ * the group's with `epoch`, and the device's with `device_epoch`. A session's
+ * features take effect a moment after `open`.
+ *
+ * A caller that is elected just as it closes can pass the unused state on. It
+ * closes with a `sessions` list and the last `seen` that it acted on ("0.0.0"
+ * if it never worked). Without `seen` or `begun`, a close at a relay that the
+ * session has moved to drops the states of earlier grants, because work may
+ * have begun under them.
+ *
+ * A better worker gets offers for all slots of a pool. The relay accepts only
+ * one offer, so that only one holder stops. It closes the worker's other
+ * contenders, because they couldn't lead for 30 s. `baton sessions` lists such
+ * a worker only if it also opens an observer in the group. */
 #ifndef RELAY_API_SESSIONS_SESSION_COMMAND_H
 #define RELAY_API_SESSIONS_SESSION_COMMAND_H
 

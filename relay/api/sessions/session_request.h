@@ -5,7 +5,15 @@
  * Any relay serves any session, so the caller carries two strings from each
  * answer to its next request. The *handle* (the field `session`) identifies the
  * session and proves access to it. The field `seen` has the roles that the
- * caller knows of. */
+ * caller knows of.
+ *
+ * Some options of `open` exclude each other. `role` excludes `slots`,
+ * `partitions` and `device_baton`. `slots` and `partitions` exclude each other,
+ * and both exclude `device`, `device_baton` and `observer`. A partition worker
+ * can't be in a `sessions` list.
+ *
+ * A named role's state is stored as {"device":STATE}, which counts 11 more
+ * bytes toward the limits. A session with `slots` sees that form. */
 #ifndef RELAY_API_SESSIONS_SESSION_REQUEST_H
 #define RELAY_API_SESSIONS_SESSION_REQUEST_H
 

@@ -4,7 +4,16 @@
  * A caller sends them beside its renewals, to any relay. So unlike the other
  * operations (session_op.h), they neither renew the session nor move it to our
  * lease. The handle only leads to the scope. The cluster checks the epoch, and
- * keeps the writes in the order of their `sequence`. */
+ * keeps the writes in the order of their `sequence`.
+ *
+ * `sequence` counts separately for each operation and partition, and an
+ * overtaken request gets the answer {}. The token and the epoch authorize the
+ * write, so the relay checks the handle's secret only if the session has no
+ * `tab`. A slot's keys are in its pool's group.
+ *
+ * The session's relay deletes a published value after the close. If that relay
+ * dies, or only other relays saw the publish, the key stays until the next
+ * holder replaces it. */
 #ifndef RELAY_API_SESSIONS_SESSION_TERM_H
 #define RELAY_API_SESSIONS_SESSION_TERM_H
 

@@ -37,7 +37,12 @@
  *
  * A session is plain or sealed (session_request.h). A plain session has only
  * the options of the first release, and its TTL is in its tab's name. A sealed
- * session has its TTL and options in the handle, and its secret covers them. */
+ * session has its TTL and options in the handle, and its secret covers them.
+ *
+ * A session outlives the relay's lease by session_grace_ms. After a Forget, the
+ * successor always waits for the right to expire. One case relies on
+ * holder_grace_ms: a relay's attach is delayed until its lease has nearly
+ * expired, while the caller renews at the former relay. */
 #ifndef RELAY_API_SESSIONS_SESSIONS_H
 #define RELAY_API_SESSIONS_SESSIONS_H
 

@@ -7,7 +7,11 @@
  *
  * A *row* is a change that describes a current leader or tab; the rows make up
  * a new reader's initial state. A *vacancy* is a `leader` event that says that
- * a partition has no holder. */
+ * a partition has no holder.
+ *
+ * Reservations, messages that aren't kept, and the relays' own keys produce no
+ * changes. For a room's member, message_id is a digest of the device and its
+ * number. */
 #ifndef RELAY_API_WATCH_CHANGE_H
 #define RELAY_API_WATCH_CHANGE_H
 

@@ -15,7 +15,7 @@
  * A reader begins at the stream's newest revision, and first catches up to it:
  *
  * 1a. Without a cursor, it gets `reset` and then the rows as of that revision.
- *     This is the initial state, which the manual calls the picture.
+ *     This is the initial state, which the manual calls the snapshot.
  * 1b. With a cursor (Last-Event-ID), it gets its missed events from the nodes.
  * 2.  It then gets `synced`, and follows the backlog.
  *
@@ -24,7 +24,12 @@
  *
  * The streams have their own libbaton clients, so that no other route's answer
  * waits behind a namespace's state. No function blocks. change_stream_inner.h
- * has the state. */
+ * has the state.
+ *
+ * A stream stays open for 10 s after its last reader. A slow reader holds 36
+ * KiB of output, and delays no other reader. An error before the first event
+ * arrives within 6 s. A reader gets the reset "compacted" if the relay reloads
+ * the state during that reader's snapshot. */
 #ifndef RELAY_API_WATCH_CHANGE_STREAM_H
 #define RELAY_API_WATCH_CHANGE_STREAM_H
 

@@ -8,7 +8,13 @@
  * The hub decides which call runs next, and relay/webhook/ makes the HTTP POST.
  * Namespaces and their users take turns. A tab's messages run one at a time, so
  * they stay in order; requests don't wait for each other. A waiting call is
- * dropped when its connection ends, because the page repeats its messages. */
+ * dropped when its connection ends, because the page repeats its messages.
+ *
+ * Calls count toward messages-per-second. They report no epoch while the
+ * relay's own lease is in doubt. A stopping relay waits up to drain-ms for
+ * running calls. Even a request can reach the backend twice, if the backend
+ * closes a keep-alive connection without responding. A page addresses a device
+ * that is really named "backend" as { device: "backend" }. */
 #ifndef RELAY_HUB_MESSAGES_HUB_UPCALL_H
 #define RELAY_HUB_MESSAGES_HUB_UPCALL_H
 

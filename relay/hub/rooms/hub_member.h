@@ -30,7 +30,12 @@
  *
  * 6. The membership ends when the page leaves the room, or when either
  * connection closes. If only the inner connection closes, a last RoomFrame
- * gives the reason. */
+ * gives the reason.
+ *
+ * The token's permissions limit an admission. The token's `read` covers reading
+ * the room, and its `send` covers reading, writing and sending. If baton_scope
+ * lacks `lead`, an admission grants that right only if baton_rooms grants it
+ * too. */
 #ifndef RELAY_HUB_ROOMS_HUB_MEMBER_H
 #define RELAY_HUB_ROOMS_HUB_MEMBER_H
 

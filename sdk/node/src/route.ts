@@ -1,4 +1,4 @@
-// Attempts and retries, by the rules of docs/reference/libraries.md.
+// Attempts and retries, by the rules of docs/internals/server-libraries.md.
 import { setMaxListeners } from "node:events";
 import type * as http from "node:http";
 

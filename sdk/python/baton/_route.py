@@ -1,4 +1,4 @@
-"""Attempts and retries, by the rules of docs/reference/libraries.md."""
+"""Attempts and retries, by the rules of docs/internals/server-libraries.md."""
 from __future__ import annotations
 
 import asyncio

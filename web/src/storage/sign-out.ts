@@ -5,7 +5,10 @@
  *
  * Those tabs may have other hosts, so the call takes a BroadcastChannel. A
  * frozen or cached page misses it, and finds a stamp in localStorage instead.
- * Tabs of release 0.4.0 take part, so the messages keep its field names. */
+ * Tabs of release 0.4.0 take part, so the messages keep its field names.
+ *
+ * A client that still waits for its first token closes as soon as that token
+ * turns out to belong to the user who signed out. */
 import { digest } from "../bytes.js";
 import type { Core, Unsent } from "../tab/core.js";
 import { nextTask } from "../tab/task.js";
