@@ -152,4 +152,9 @@ void subject_draw(uint64_t seed, struct sim_options *out)
     if (out->buffers_n > 0 && out->delay_max_us > 10 * SIM_MS) {
         out->inflight_max = (uint32_t)max_u64(out->inflight_max, 128);
     }
+    /* A lasting fault leaves a node thousands of entries behind. In appends of
+     * one entry, even a flawless catch-up would exceed the frames of L10. */
+    if (out->buffers_n > 0 && out->lasting) {
+        out->buffers_n = (uint32_t)max_u64(out->buffers_n, 16);
+    }
 }

@@ -403,13 +403,12 @@ static void check_ack(struct sim_node *n, raft_index index)
 }
 
 /* A simulated disk with short reads splits a catch-up into a frame for each
- * entry. So do tiny buffers. Only a hostile link gives the leader a reason to
- * repeat those frames, which it does for each one that is lost. */
-static bool splits_appends(const struct sim_world *w, bool repeats)
+ * entry. So do tiny buffers, and a hostile link then makes the leader repeat
+ * all these frames for each one that is lost. */
+static bool splits_appends(const struct sim_world *w)
 {
     return w->options.read_bytes > 0 ||
-           (w->options.buffers_n > 0 &&
-            (!repeats || sim_net_is_hostile(w->net)));
+           (w->options.buffers_n > 0 && sim_net_is_hostile(w->net));
 }
 
 /* L10 counts those frames as one append, so it also skips one answer to each,
@@ -422,13 +421,12 @@ static bool continues_split_append(struct sim_node *n, raft_id to,
         b->pieces--;
         return true;
     }
-    if (f->type != RAFT_APPEND || f->n_entries == 0) {
+    if (!splits_appends(n->world) || f->type != RAFT_APPEND ||
+        f->n_entries == 0) {
         return false;
     }
-    const bool continues =
-        f->index == b->index && splits_appends(n->world, f->index < b->newest);
+    const bool continues = f->index == b->index;
     b->index = f->index + f->n_entries;
-    b->newest = max_u64(b->newest, b->index);
     n->world->nodes[to].frames[n->id].pieces += continues;
     n->world->coverage.excused_append_split += continues;
     return continues;

@@ -38,7 +38,6 @@ struct sim_budget {
     uint64_t waited;   /* frames from that node that waited during a pause */
     uint64_t held;     /* the most answers that waited for the disk */
     raft_index index;  /* the end of the last append */
-    raft_index newest; /* the highest end of any append */
     uint64_t pieces;   /* uncounted appends from that node, not yet answered */
 };
 
