@@ -147,9 +147,10 @@ void subject_draw(uint64_t seed, struct sim_options *out)
         draw_backdrop(&r, out);
     }
     feature_draw_options(out);
-    /* Tiny buffers shorten the appends. A slow link must still carry more than
-     * the load, or a new node could never catch up. */
-    if (out->buffers_n > 0 && out->delay_max_us > 10 * SIM_MS) {
+    /* Tiny buffers shorten the appends. A slow link, which a lasting fault may
+     * also make, must still carry more than the load. */
+    if (out->buffers_n > 0 &&
+        (out->delay_max_us > 10 * SIM_MS || out->lasting)) {
         out->inflight_max = (uint32_t)max_u64(out->inflight_max, 128);
     }
     /* A lasting fault leaves a node thousands of entries behind. In appends of

@@ -14,11 +14,7 @@ void overload_shrink(const struct sim_options *o, struct node_options *out)
     while (out->pending_max > o->buffers_n) {
         out->pending_max /= 2;
     }
-    /* Behind a link that stays slow, so few reads at once couldn't carry the
-     * load, and nothing would ever settle. */
-    if (!o->lasting) {
-        out->reads_max = out->pending_max;
-    }
+    out->reads_max = out->pending_max;
     out->append_entries_max = o->buffers_n / 4;
 }
 
