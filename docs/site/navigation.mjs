@@ -6,7 +6,7 @@ import { HOME } from "./pages.mjs";
 /** Returns the groups with their entries, and all of their pages in order. */
 export function navigationOf(pages) {
   const { tokens } = pages.get(HOME);
-  const groups = [{ title: "Start", entries: [] }];
+  const groups = [{ title: "Overview", entries: [] }];
   const order = [];
   tokens.forEach((token, at) => {
     const { title: group, entries } = groups.at(-1);

@@ -264,7 +264,7 @@ const ROOM_API = {
 
 /** @type {Cases} */
 const ENCRYPTION = {
-  "End-to-end encryption": {
+  "End-to-end encryption reference": {
     after: `const tablet = await device("tablet", "alice", { encrypt: key });
       const { value } = await backend("state", { op: "get", user: "alice", key: "notes/door" });`,
     holds: `tablet.state("notes").get("door") == "4711" && value != "4711"`,
