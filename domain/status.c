@@ -147,7 +147,8 @@ static const struct status_message by_reason[] = {
      "features, each with -1000 to 1000 points."},
     {BATON_INVALID, REASON_STATE_BYTES,
      "The state for the successor is too long: give at most {} bytes; the "
-     "namespace's policy can allow up to 65536 (state_bytes_max)."},
+     "namespace's policy can allow up to 65536 (state_bytes_max). A job stores "
+     "data other than JSON in base64, which leaves 47 KiB."},
     {BATON_INVALID, REASON_TEXT,
      "The text is malformed: give at most 256 " A_TEXT},
     {BATON_INVALID, REASON_SEQUENCE,

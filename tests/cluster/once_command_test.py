@@ -226,6 +226,14 @@ def a_backoff_frees_the_lock_and_keeps_the_state(lab: Lab) -> None:
     equal('runs', sh.notes(), ['first'])
 
 
+def too_much_progress_is_refused_with_the_limit(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    save = '''head -c {} /dev/zero > "$BATON_STATE_FILE"
+        baton save; code=$?; : > "$BATON_STATE_FILE"; exit $code'''
+    ends(sh.start('once jobs/a fits', save.format(47 * 1024)), 0)
+    ends(sh.start('once jobs/b k', save.format(50000)), 4, '47 KiB')
+
+
 def a_busy_job_is_skipped(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     sh.start('elect jobs/a', 'note locked; await unlock')
@@ -326,6 +334,7 @@ if __name__ == '__main__':
          baton_says_why_it_stops_a_command,
          a_hung_command_is_stopped, a_wait_outlasts_an_outage,
          a_rate_limit_is_retried, a_backoff_frees_the_lock_and_keeps_the_state,
+         too_much_progress_is_refused_with_the_limit,
          a_busy_job_is_skipped, a_named_zone_gives_the_date,
          mistaken_arguments_are_refused, warnings_reach_cron_once,
          a_nested_lock_is_reported, a_limited_wait_needs_no_read_access])

@@ -59,7 +59,8 @@ static const struct {
      "to 1000 points."},
     {BATON_INVALID, REASON_STATE_BYTES, 1000,
      "The state for the successor is too long: give at most 1000 bytes; "
-     "the namespace's policy can allow up to 65536 (state_bytes_max)."},
+     "the namespace's policy can allow up to 65536 (state_bytes_max). A job "
+     "stores data other than JSON in base64, which leaves 47 KiB."},
     {BATON_LIMIT, REASON_TABS_DEVICE, 64,
      "The device has all the 64 tabs that its policy allows: close one, "
      "or raise tabs_per_device_max."},
