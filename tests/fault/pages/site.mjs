@@ -60,8 +60,8 @@ export class App {
    * @param {string} order @param {...unknown} values
    */
   ask(order, ...values) {
-    return this.#calls.make((id) =>
-      this.#socket?.send(JSON.stringify({ id, order, values })),
+    return this.#calls.make({ order, values }, (json) =>
+      this.#socket?.send(json),
     );
   }
 }
