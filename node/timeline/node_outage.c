@@ -59,8 +59,9 @@ static uint64_t outage_ms(const struct node *n)
     return OUTAGE_MS + 2 * n->options.heartbeat_ms;
 }
 
-/* A leader without a quorum steps down after an election timeout. So a longer
- * run of its messages proves that the cluster works. */
+/* A leader's messages prove that the cluster works only once it has committed
+ * an entry. After a long gap they may be old ones that waited, so they must
+ * also keep coming for an election timeout. */
 static void follow(struct node *n, uint64_t contact_ms)
 {
     struct outage_watch *o = &n->outage;
@@ -68,8 +69,12 @@ static void follow(struct node *n, uint64_t contact_ms)
         o->heard_since_ms = contact_ms;
     }
     o->heard_ms = contact_ms;
-    if (o->heard_since_ms == 0 ||
-        contact_ms > o->heard_since_ms + n->options.election_ms) {
+    const bool is_current =
+        o->heard_since_ms == 0 ||
+        contact_ms > o->heard_since_ms + n->options.election_ms;
+    const bool has_committed =
+        raft_term_at(n->raft, raft_commit(n->raft)) == raft_term_now(n->raft);
+    if (is_current && has_committed) {
         o->worked_ms = contact_ms;
     }
 }
