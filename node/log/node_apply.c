@@ -168,7 +168,8 @@ static void apply_command(struct node *n, const struct store_entry *entry,
         node_peer_seen(n, command->node_seen);
     }
     node_outage_entry(
-        n, (struct raft_pos){.index = entry->index, .term = entry->term});
+        n, (struct raft_pos){.index = entry->index, .term = entry->term},
+        command);
     registry_apply(n->registry, &e, &n->result);
     n->applied = entry->index;
     n->counters.entries_applied++;

@@ -10,16 +10,21 @@
 
 /* A leader without a quorum leaves entries that only a later leader commits.
  * They don't show that the cluster worked. But a node that has just started
- * can't know which entries were committed, so it trusts all earlier terms. */
-void node_outage_entry(struct node *n, struct raft_pos entry)
+ * can't know which entries were committed. Of earlier terms, it trusts those
+ * after the TermStart, because a leader proposes them once that is applied. */
+void node_outage_entry(struct node *n, struct raft_pos entry,
+                       const Pb__Command *command)
 {
     struct outage_watch *o = &n->outage;
     if (!o->doubts_last) {
         o->former_wall_ms = registry_wall_ms(n->registry);
     }
-    o->doubts_last = raft_role_now(n->raft) == RAFT_LEADER &&
-                     (o->worked_ms == 0 ? entry.term == raft_term_now(n->raft)
-                                        : entry.index > o->known_commit);
+    const bool opens_term =
+        command == NULL || command->op_case == PB__COMMAND__OP_TERM_START;
+    const bool is_unproven =
+        o->worked_ms == 0 ? opens_term || entry.term == raft_term_now(n->raft)
+                          : entry.index > o->known_commit;
+    o->doubts_last = raft_role_now(n->raft) == RAFT_LEADER && is_unproven;
 }
 
 /* Without leases, an outage concerns no story. And since such a cluster writes

@@ -11,6 +11,7 @@
 #define NODE_TIMELINE_NODE_OUTAGE_H
 
 #include "node/node.h"
+#include "proto/codec.h"
 
 struct outage_watch {
     uint64_t worked_ms; /* when the cluster last worked; 0: before our start */
@@ -24,8 +25,9 @@ struct outage_watch {
     bool doubts_last; /* the last applied entry doesn't show that */
 };
 
-/* Call it before an entry is applied. */
-void node_outage_entry(struct node *n, struct raft_pos entry);
+/* Call it before an entry is applied. `command` is NULL if it has none. */
+void node_outage_entry(struct node *n, struct raft_pos entry,
+                       const Pb__Command *command);
 void node_outage_tick(struct node *n);
 /* Call it when the node is told to stop. */
 void node_outage_stop(struct node *n);
