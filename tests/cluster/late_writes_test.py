@@ -210,6 +210,7 @@ def a_page_that_has_moved_on_is_not_undone(lab: Lab) -> None:
     phone, before = join(other, 'phone'), join(left, 'laptop')
     message = {'tab': 1, 'target': 'TARGET_ALL', 'keep': True}
     equal('first', before.answer(put={'key': 'k', 'value': b'0'}).status, 'OK')
+    before.echoing = False  # the page leaves this connection
     after = join(other, 'laptop', tabs=('two',))
     for n in range(LATER):
         after.answer(put={'key': 'k', 'value': b'%d' % n})
