@@ -7,7 +7,8 @@
  * the Raft leader may crawl. But a follower holds a passed-on answer until it
  * has applied that answer's revision, and sends it behind its events. So an
  * answered probe proves that the node had all that was committed when the probe
- * left (docs/internals/design/consensus.md).
+ * left (docs/internals/design/consensus.md). The answer names the watches that
+ * still lack events because they wait for the node's disk.
  *
  * Probes also find a way around a node that keeps sending, but gets requests
  * late or never. Its link isn't silent, so nothing else would close it. If no

@@ -67,7 +67,22 @@ uint64_t watch_progress_next_ms(const struct baton *b, uint64_t now_ms)
     return min_u64(wake, probes_next_ms(b, wanted));
 }
 
-/* The proof covers the watches that the node had when the probe arrived. */
+static bool is_stalled(const struct watcher *w, const Pb__ClientMessage *m)
+{
+    if (m->result_case != PB__CLIENT_MESSAGE__RESULT_ACCESS) {
+        return false;
+    }
+    for (size_t i = 0; i < m->access->n_stalled_watches; i++) {
+        if (m->access->stalled_watches[i] == w->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The proof covers the watches that the node had when the probe arrived. A node
+ * can keep up in memory while its disk hangs, so the proof doesn't cover a
+ * watch that waits for that disk. */
 bool watch_progress_take(struct baton *b, uint32_t from,
                          const Pb__ClientMessage *m)
 {
@@ -77,7 +92,7 @@ bool watch_progress_take(struct baton *b, uint32_t from,
     const uint64_t proven_ms = b->links[from].probes.proven_ms;
     for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
         if (w->id != 0 && w->endpoint == from && w->opened_ms <= proven_ms &&
-            w->proven_ms < proven_ms) {
+            w->proven_ms < proven_ms && !is_stalled(w, m)) {
             w->proven_ms = proven_ms;
             w->search_ms = 0;
         }

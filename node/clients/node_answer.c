@@ -6,6 +6,8 @@
 
 /* From this size on, a page of shared data may have to wait. */
 #define LARGE_PAGE_BYTES (16u << 10)
+/* As many watches as libbaton can have. */
+#define STALLED_WATCHES_MAX 1024u
 
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out)
@@ -173,13 +175,33 @@ static bool send_frame(struct node *n, uint64_t conn, size_t len)
     return false;
 }
 
+/* libbaton takes this answer as proof that its watches are current
+ * (client/calls/probes.h), so the node that has the watches names the
+ * exceptions. Returns the encoded length. */
+static size_t encode_access(struct node *n, uint64_t conn,
+                            const Pb__ClientMessage *m)
+{
+    uint64_t ids[STALLED_WATCHES_MAX];
+    const struct watch_env env = node_watch_env(n);
+    Pb__AccessResult access = *m->access;
+    access.stalled_watches = ids;
+    access.n_stalled_watches =
+        watches_stalled(n->watches, &env, conn, ids, STALLED_WATCHES_MAX);
+    Pb__ClientMessage whole = *m;
+    whole.access = &access;
+    return codec_encode(&whole.base, n->frame, FRAME_SCRATCH_BYTES);
+}
+
 bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
 {
     if (node_of_conn(conn) != 0) {
         node_answer_passed_on(n, conn, m);
         return true;
     }
-    size_t len = codec_encode(&m->base, n->frame, FRAME_SCRATCH_BYTES);
+    const size_t len =
+        m->result_case == PB__CLIENT_MESSAGE__RESULT_ACCESS
+            ? encode_access(n, conn, m)
+            : codec_encode(&m->base, n->frame, FRAME_SCRATCH_BYTES);
     ASSERT(len > 0);
     turn_charge(n, WORK_BYTE, len);
     if (len > FRAME_CLIENT_BYTES_MAX) {

@@ -69,8 +69,8 @@ static bool advance_alone(struct watches *ws, const struct watch_env *env)
     return list_first(&ws->fresh) != NULL;
 }
 
-static bool waits_for_disk(const struct watches *ws,
-                           const struct watch_env *env, const struct watch *w)
+bool watch_waits_for_disk(const struct watches *ws, const struct watch_env *env,
+                          const struct watch *w)
 {
     if (w->phase == WATCH_BATCHED || w->phase == WATCH_WAITING) {
         return ws->catchup_batches[w->catchup_batch].asked_to != 0;
@@ -96,7 +96,7 @@ static void reset_if_disk_hangs(struct watches *ws, const struct watch_env *env)
     }
     ws->unanswered_ms = env->now_ms;
     for (uint32_t slot = 1; slot <= ws->high; slot++) {
-        if (waits_for_disk(ws, env, &ws->slots[slot])) {
+        if (watch_waits_for_disk(ws, env, &ws->slots[slot])) {
             watch_begin_state(ws, slot, true);
         }
     }

@@ -147,6 +147,9 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase);
 /* Sends one part. Returns false if there is no space; then nothing was sent. */
 bool watch_send(const struct watch_env *env, const struct watch *w,
                 Pb__WatchPart *part, uint64_t revision);
+/* True if the watch can't continue before the disk has answered a read. */
+bool watch_waits_for_disk(const struct watches *ws, const struct watch_env *env,
+                          const struct watch *w);
 /* Continues one watch that isn't LIVE. Returns true if it could do more. */
 bool watch_advance(struct watches *ws, const struct watch_env *env,
                    uint32_t slot);

@@ -456,6 +456,20 @@ bool watches_lease_told(const struct watches *ws, uint64_t conn, uint64_t lease)
     return slot == 0 || ws->slots[slot].phase == WATCH_LIVE;
 }
 
+size_t watches_stalled(const struct watches *ws, const struct watch_env *env,
+                       uint64_t conn, uint64_t *out_ids, size_t ids_max)
+{
+    size_t n = 0;
+    for (uint32_t s = ws->conns[conn_chain(conn)]; s != 0 && n < ids_max;
+         s = ws->slots[s].conn_next) {
+        const struct watch *w = &ws->slots[s];
+        if (w->conn == conn && watch_waits_for_disk(ws, env, w)) {
+            out_ids[n++] = w->id;
+        }
+    }
+    return n;
+}
+
 void watches_tell_alone(const struct watches *ws, const struct watch_env *env)
 {
     for (uint32_t s = 1; s <= ws->high; s++) {

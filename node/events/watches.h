@@ -142,6 +142,10 @@ uint32_t watches_lease_tell(struct watches *ws, const struct watch_env *env,
 /* True if that watch is LIVE, or the client has none. */
 bool watches_lease_told(const struct watches *ws, uint64_t conn,
                         uint64_t lease);
+/* Lists up to `ids_max` watches of the connection that wait for the disk, and
+ * returns their number. */
+size_t watches_stalled(const struct watches *ws, const struct watch_env *env,
+                       uint64_t conn, uint64_t *out_ids, size_t ids_max);
 /* Sends the current revision to watches without recent events. Otherwise, after
  * a reconnect, another node would search all events since their last one. Call
  * it between entries. watches_pump() continues if they are many. */
