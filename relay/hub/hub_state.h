@@ -272,6 +272,7 @@ struct hub {
     uint64_t short_last_ms;
     /* A stale or slow hub sends its next GoAway no earlier than this. */
     uint64_t elsewhere_ms;
+    uint64_t next_tick_ms; /* the last result of hub_tick() */
     /* After a stall of the relay itself, echoes may wait in the sockets. No
      * client counts as silent before this time. */
     uint64_t caught_up_ms;

@@ -17,10 +17,6 @@
 /* A user's other devices must see within 10 s that a device is cut off. This is
  * that time, less a margin. */
 #define OFFLINE_SHOWN_MS 9500
-/* A ping that is this late shows that the relay was paused or overloaded. It
- * then reads its sockets for CATCH_UP_MS before it ends silent tabs. */
-#define STALL_MS    500
-#define CATCH_UP_MS 100
 
 /* Returns the last measured round trip; 0: it is unknown, or the client
  * doesn't know Ping.rtt_ms, which is part of FEATURE_MARKS. */
@@ -160,10 +156,6 @@ static bool is_silent(const struct hub *h, const struct browser_conn *c)
 
 void hub_check_silence(struct hub *h, struct browser_conn *c)
 {
-    /* Under lasting overload, silent tabs must still end in between. */
-    if (h->now_ms > max_u64(c->next_ping_ms, h->caught_up_ms) + STALL_MS) {
-        h->caught_up_ms = h->now_ms + CATCH_UP_MS;
-    }
     if (h->now_ms < h->caught_up_ms) {
         return;
     }
