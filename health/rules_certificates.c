@@ -7,8 +7,12 @@
 
 #define DAY_MS           ((uint64_t)86400000)
 #define CERTIFICATE_DAYS 14u
-/* Tools renew a short-lived certificate when a third or half of it is left. */
-#define LIFETIME_SHARE 4u
+/* A certificate for at most a week is short-lived, as the CA/Browser Forum
+ * defines it. Only a tool renews that often, when a third or half of the
+ * lifetime is left. A longer one may need a person, who gets the full notice.
+ */
+#define SHORT_LIVED_DAYS 7u
+#define LIFETIME_SHARE   4u
 /* Many authorities issue a list for only a week. */
 #define REVOCATION_LIST_DAYS 2u
 
@@ -44,7 +48,9 @@ static bool needs_renewal(struct validity v, uint64_t wall_ms)
     if (v.ends_ms == 0 || left_ms == 0) {
         return v.ends_ms != 0 && !v.is_other;
     }
-    return left_ms < min_u64(days * DAY_MS, lifetime_ms / LIFETIME_SHARE);
+    return left_ms < (lifetime_ms <= SHORT_LIVED_DAYS * DAY_MS
+                          ? lifetime_ms / LIFETIME_SHARE
+                          : days * DAY_MS);
 }
 
 /* `subject` is the start of the sentence. */

@@ -162,6 +162,12 @@ static void a_short_life_has_a_short_warning(void **state)
         c->certificate_begins_ms = c->certificate_ends_ms - 6 * DAY_MS;
         expect(0, left_h < 36 ? "HEALTHY; certificate on node 2" : "HEALTHY");
     }
+    for (uint64_t left_days = 30; left_days > 0; left_days--) {
+        c->certificate_ends_ms = NOW_MS + left_days * DAY_MS;
+        c->certificate_begins_ms = c->certificate_ends_ms - 30 * DAY_MS;
+        expect(0,
+               left_days < 14 ? "HEALTHY; certificate on node 2" : "HEALTHY");
+    }
 }
 
 static void an_unneeded_authority_is_never_critical(void **state)
