@@ -8,24 +8,115 @@
 /* An ordinary election is shorter, and no lease ends that soon. */
 #define OUTAGE_MS 2000u
 
-/* A leader without a quorum leaves entries that only a later leader commits.
- * They don't show that the cluster worked. But a node that has just started
- * can't know which entries were committed. Of earlier terms, it trusts those
- * after the TermStart, because a leader proposes them once that is applied. */
-void node_outage_entry(struct node *n, struct raft_pos entry,
+static uint64_t outage_ms(const struct node *n)
+{
+    return OUTAGE_MS + 2 * n->options.heartbeat_ms;
+}
+
+static void advance(struct outage_watch *o, int64_t worked_ms)
+{
+    if (!o->knows || worked_ms > o->worked_ms) {
+        o->knows = true;
+        o->worked_ms = worked_ms;
+    }
+}
+
+static uint64_t age_ms(const struct node *n)
+{
+    return (uint64_t)((int64_t)n->now_ms - n->outage.worked_ms);
+}
+
+/* --- what peers know ------------------------------------------------------ */
+
+static bool is_vote_reply(const Pb__PeerFrame *frame)
+{
+    return frame->type == RAFT_VOTE_REPLY && !frame->pre;
+}
+
+void node_outage_send(struct node *n, Pb__PeerFrame *frame)
+{
+    struct outage_watch *o = &n->outage;
+    if (frame->type == RAFT_VOTE && !frame->pre &&
+        frame->term != o->asked_term) {
+        o->asked_term = frame->term;
+        o->asked_ms = n->now_ms;
+    }
+    if (o->knows &&
+        (raft_role_now(n->raft) == RAFT_LEADER || is_vote_reply(frame))) {
+        frame->worked_ago_ms = max_u64(age_ms(n), 1);
+    }
+}
+
+/* After a long gap, a leader's frames may be old ones that have waited for us.
+ * They count again once they have kept coming for an election timeout. */
+static bool is_fresh(struct node *n)
+{
+    struct outage_watch *o = &n->outage;
+    if (o->heard_ms != 0 && n->now_ms > o->heard_ms + outage_ms(n)) {
+        o->heard_since_ms = n->now_ms;
+    }
+    o->heard_ms = n->now_ms;
+    return o->heard_since_ms == 0 ||
+           n->now_ms > o->heard_since_ms + n->options.election_ms;
+}
+
+void node_outage_heard(struct node *n, const Pb__PeerFrame *frame)
+{
+    struct outage_watch *o = &n->outage;
+    if (frame->worked_ago_ms == 0 || frame->worked_ago_ms > n->wall_ms) {
+        return;
+    }
+    const int64_t ago_ms = (int64_t)frame->worked_ago_ms;
+    if (!is_vote_reply(frame)) {
+        if (is_fresh(n)) {
+            advance(o, (int64_t)n->now_ms - ago_ms);
+        }
+    } else if (frame->term == o->asked_term) {
+        /* However late the reply is, it left after our request. */
+        advance(o, (int64_t)o->asked_ms - ago_ms);
+    }
+}
+
+/* --- what the log shows --------------------------------------------------- */
+
+/* A leader that commits nothing leaves the first entries of its term, which a
+ * later leader commits. It proposes other entries only once those are applied.
+ * The entries of our own term come after the outage that we look for. */
+void node_outage_entry(struct node *n, raft_term term,
                        const Pb__Command *command)
 {
     struct outage_watch *o = &n->outage;
-    if (!o->doubts_last) {
-        o->former_wall_ms = registry_wall_ms(n->registry);
+    if (!o->skips_last) {
+        o->logged_wall_ms = registry_wall_ms(n->registry);
     }
-    const bool opens_term =
-        command == NULL || command->op_case == PB__COMMAND__OP_TERM_START;
-    const bool is_unproven =
-        o->worked_ms == 0 ? opens_term || entry.term == raft_term_now(n->raft)
-                          : entry.index > o->known_commit;
-    o->doubts_last = raft_role_now(n->raft) == RAFT_LEADER && is_unproven;
+    o->skips_last = command == NULL ||
+                    command->op_case == PB__COMMAND__OP_TERM_START ||
+                    (raft_role_now(n->raft) == RAFT_LEADER &&
+                     term == raft_term_now(n->raft));
+    if (!o->skips_last && command->op_case == PB__COMMAND__OP_RECORD_ACTION &&
+        command->record_action->outage_from_ms != 0) {
+        o->recorded_ms = n->now_ms;
+    }
 }
+
+/* Returns the wall time at which the cluster last worked; 0: unknown. The log
+ * is the weaker evidence, because a leader that has lost its quorum still
+ * appends entries for a moment. So it counts only if we have missed something:
+ * the time before our start, or a record whose leader failed just afterwards.
+ */
+static uint64_t worked_wall_ms(const struct node *n)
+{
+    const struct outage_watch *o = &n->outage;
+    if (!o->knows) {
+        return o->logged_wall_ms;
+    }
+    const uint64_t wall_ms = n->wall_ms - min_u64(age_ms(n), n->wall_ms);
+    const bool has_missed =
+        o->worked_ms < (int64_t)max_u64(n->started_ms, o->recorded_ms);
+    return has_missed ? max_u64(wall_ms, o->logged_wall_ms) : wall_ms;
+}
+
+/* --- the Raft leader ------------------------------------------------------ */
 
 /* Without leases, an outage concerns no story. And since such a cluster writes
  * no entries, it couldn't tell when the outage began. */
@@ -37,15 +128,18 @@ static bool is_wanted(const struct node *n)
            registry_command_version(n->registry) >= COMMAND_VERSION_TIMELINE;
 }
 
-static bool propose(struct node *n, Pb__Command *command)
+/* Returns the entry's position, or zeros if the log has no space. */
+static struct raft_pos propose(struct node *n, Pb__Command *command)
 {
-    raft_index index = 0;
+    struct raft_pos entry = {.term = raft_term_now(n->raft)};
     command->version = node_command_version(n);
-    command->proposer_term = raft_term_now(n->raft);
-    return node_propose_command(n, command, &index) == BATON_OK;
+    command->proposer_term = entry.term;
+    return node_propose_command(n, command, &entry.index) == BATON_OK
+               ? entry
+               : (struct raft_pos){0};
 }
 
-static bool record(struct node *n, uint64_t from_wall_ms)
+static struct raft_pos record(struct node *n, uint64_t from_wall_ms)
 {
     char text[TEXT_BYTES_MAX];
     Pb__RecordAction action = PB__RECORD_ACTION__INIT;
@@ -59,60 +153,30 @@ static bool record(struct node *n, uint64_t from_wall_ms)
     return propose(n, &command);
 }
 
-static uint64_t outage_ms(const struct node *n)
-{
-    return OUTAGE_MS + 2 * n->options.heartbeat_ms;
-}
-
-/* A leader's messages prove that the cluster works only once it has committed
- * an entry. After a long gap they may be old ones that waited, so they must
- * also keep coming for an election timeout. */
-static void follow(struct node *n, uint64_t contact_ms)
-{
-    struct outage_watch *o = &n->outage;
-    if (o->heard_ms != 0 && contact_ms > o->heard_ms + outage_ms(n)) {
-        o->heard_since_ms = contact_ms;
-    }
-    o->heard_ms = contact_ms;
-    const bool is_current =
-        o->heard_since_ms == 0 ||
-        contact_ms > o->heard_since_ms + n->options.election_ms;
-    const bool has_committed =
-        raft_term_at(n->raft, raft_commit(n->raft)) == raft_term_now(n->raft);
-    if (is_current && has_committed) {
-        o->worked_ms = contact_ms;
-    }
-}
-
-static uint64_t wall_at(const struct node *n, uint64_t past_ms)
-{
-    return n->wall_ms - min_u64(n->now_ms - past_ms, n->wall_ms);
-}
-
 void node_outage_tick(struct node *n)
 {
     struct outage_watch *o = &n->outage;
-    const uint64_t contact_ms = raft_last_contact_ms(n->raft);
-    if (raft_role_now(n->raft) != RAFT_LEADER) {
-        o->known_commit = raft_commit(n->raft);
-    }
-    if (raft_role_now(n->raft) != RAFT_LEADER && raft_contacted(n->raft)) {
-        follow(n, contact_ms);
-    }
-    if (!node_leads(n) || contact_ms == o->worked_ms) {
+    if (!node_leads(n)) {
         return;
     }
-    uint64_t from_wall_ms = o->worked_ms == 0 ? 0 : wall_at(n, o->worked_ms);
-    if (o->worked_ms == 0 || o->worked_ms < o->heard_ms) {
-        from_wall_ms = max_u64(from_wall_ms, o->former_wall_ms);
+    const uint64_t contact_ms = raft_last_contact_ms(n->raft);
+    if (o->record.term != raft_term_now(n->raft)) {
+        const uint64_t from_wall_ms = worked_wall_ms(n);
+        const uint64_t silent_ms = n->now_ms - contact_ms;
+        if (from_wall_ms != 0 &&
+            from_wall_ms + outage_ms(n) + silent_ms < n->wall_ms &&
+            is_wanted(n)) {
+            /* If the log has no space, the next turn tries again. */
+            o->record = record(n, from_wall_ms);
+            return;
+        }
+    } else if (n->applied < o->record.index) {
+        return;
     }
-    const bool was_down = from_wall_ms != 0 &&
-                          from_wall_ms + outage_ms(n) < wall_at(n, contact_ms);
-    /* If the log has no space, the next turn tries again. */
-    if (!was_down || !is_wanted(n) || record(n, from_wall_ms)) {
-        o->worked_ms = o->heard_ms = contact_ms;
-        o->heard_since_ms = 0;
-    }
+    o->record = (struct raft_pos){0};
+    advance(o, (int64_t)contact_ms);
+    o->heard_ms = contact_ms;
+    o->heard_since_ms = 0;
 }
 
 /* A single node's next start learns from this entry when the outage began. In a

@@ -1,10 +1,20 @@
 /* node_outage.h - notices that the cluster works again after an outage, and
  * records that in the log, for `baton why`.
  *
- * Nobody can write while the cluster is down, so the next Raft leader does it
- * afterwards. That node knows when it last heard a leader or a quorum. After a
- * restart, it knows only the time of the last entry, which may be some seconds
- * before the outage began. So the record says how long it lasted at most.
+ * Nobody can write while the cluster is down, so a Raft leader does it
+ * afterwards. That leader may fail before its record commits, and the next one
+ * must then know that the record is still due. So all nodes share one time,
+ * `worked_ms`: the cluster worked then, and the log has every earlier outage.
+ *
+ *   - Only a Raft leader advances it, while it hears a quorum. If the step is
+ *     long enough to be an outage, the leader first commits the record.
+ *   - Followers copy it from their leader's frames, and pass it on with their
+ *     votes. A new leader thus learns it from a majority.
+ *   - A node that has restarted can fall back on the time of the last entry.
+ *     An idle cluster writes an entry only every 15 s, so the record says how
+ *     long the outage lasted at most.
+ *
+ * Frames contain the time as an age, because the nodes' clocks differ.
  *
  * Owner of `struct outage_watch`. */
 #ifndef NODE_TIMELINE_NODE_OUTAGE_H
@@ -14,19 +24,29 @@
 #include "proto/codec.h"
 
 struct outage_watch {
-    uint64_t worked_ms; /* when the cluster last worked; 0: before our start */
-    /* As a follower: the last contact with a leader, and the first since a long
-     * gap. After a pause, we may only be reading its old messages. */
+    bool knows; /* `worked_ms` is valid */
+    /* By our clock. It is negative if the machine has booted since then. */
+    int64_t worked_ms;
+    struct raft_pos record; /* our record, until it is applied; else zeros */
+
+    /* The last frame from a leader, and the first one since a long gap. */
     uint64_t heard_ms;
     uint64_t heard_since_ms;
-    raft_index known_commit; /* when we last weren't the Raft leader */
+    /* The last term in which we asked for votes, and when we first did. */
+    raft_term asked_term;
+    uint64_t asked_ms;
+
     /* The time of the last entry which shows that the cluster worked. */
-    uint64_t former_wall_ms;
-    bool doubts_last; /* the last applied entry doesn't show that */
+    uint64_t logged_wall_ms;
+    bool skips_last;      /* the last applied entry doesn't show that */
+    uint64_t recorded_ms; /* when we last applied a record; 0: never */
 };
 
+/* Call these two for each frame to or from a peer. */
+void node_outage_send(struct node *n, Pb__PeerFrame *frame);
+void node_outage_heard(struct node *n, const Pb__PeerFrame *frame);
 /* Call it before an entry is applied. `command` is NULL if it has none. */
-void node_outage_entry(struct node *n, struct raft_pos entry,
+void node_outage_entry(struct node *n, raft_term term,
                        const Pb__Command *command);
 void node_outage_tick(struct node *n);
 /* Call it when the node is told to stop. */
