@@ -240,7 +240,7 @@ static const char *advice(const struct save *s)
         return "without a majority, --stale saves what one node has";
     }
     if (s->answer.status == BATON_BUSY) {
-        return "another save may be running";
+        return "another save may be running, or a node may be catching up";
     }
     return s->stale && is_not_ready(s)
                ? "this node has applied nothing since its start, but batond "

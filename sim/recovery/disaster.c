@@ -679,10 +679,14 @@ static void begin(struct disaster *d, uint32_t nodes)
     o->commands = COMMAND_VERSION;
     if (sim_chance(&d->random, 500)) {
         o->checkpoint_entries = (uint32_t)sim_magnitude(&d->random, 8, 100);
-        /* A read waits for a write. A new node must still get the log faster
-         * than the callers add to it, so at least 50 KB a second. */
+        o->read_bytes = sim_magnitude(&d->random, 256, 4096);
+    }
+    /* A read waits for a write, and each part of a snapshot for a round trip. A
+     * node must still catch up faster than the callers add data, so it gets at
+     * least 50 KB a second. */
+    if (o->read_bytes != 0) {
         o->read_bytes =
-            max_u64(sim_magnitude(&d->random, 256, 4096), o->disk_max_us / 20);
+            max_u64(o->read_bytes, (o->disk_max_us + 2 * o->delay_max_us) / 20);
     }
     if (sim_chance(&d->random, 300)) {
         o->events_keep = (uint32_t)min_u64(o->events_keep,
