@@ -15,11 +15,13 @@ _Static_assert(JOBS_ATTEMPTS_MAX <= ENTRY_ATTEMPT, "an attempt fits an entry");
 /* A clock that is further ahead would use up periods before their time. */
 #define AHEAD_MAX_MS (PERIOD_HOUR_MS / 6)
 /* A clock that is behind harms no other caller, and a call may have waited for
- * long. So only an absurd one is refused. */
+ * long. So only an absurd one is refused, and only if the caller's period is
+ * older than the newest period that has run. */
 #define BEHIND_MAX_MS (30 * PERIOD_DAY_MS)
 /* This covers the hour of daylight saving time, and further attempts. */
 #define GRACE_MAX_MS (2 * PERIOD_HOUR_MS)
-/* The pause between attempts doubles up to this. */
+/* The pause between attempts doubles up to this. If the first pause is already
+ * longer, it stays the same. */
 #define PAUSE_MAX_MS 60000u
 /* A period can't run once the next one has begun. So a pause takes at most this
  * part of it. */

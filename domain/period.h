@@ -25,7 +25,13 @@ struct period_clock {
  * isn't 0. */
 uint64_t period_start(struct period_clock clock, uint64_t every_ms);
 /* Writes that start in ISO 8601, only as exactly as `every_ms` needs. Records
- * store these names, so their form must never change. */
+ * store these names, so their form must never change:
+ *
+ *     2027-01-31T03:05Z   periods of up to an hour
+ *     2027-01-31T06:00    longer periods
+ *     2027-01-31          whole days
+ *
+ * The time includes seconds unless the period is a whole number of minutes. */
 void period_name(struct period_clock clock, uint64_t every_ms,
                  char out[PERIOD_NAME_BYTES]);
 

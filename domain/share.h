@@ -3,7 +3,12 @@
  * A namespace may hold at most 32 times the room that is still free. So one
  * namespace alone can take 97 % of the limit. Once it has, the rest is there
  * for those that use little, and it gets nothing back until they have theirs.
- * Switches divide their buffers among ports by the same rule. */
+ * Switches divide their buffers among ports by the same rule.
+ *
+ * Baton also uses this rule to divide leases and stored replies among
+ * identities, and a node's queued commands among connections. For a client with
+ * neither an identity nor a certificate, only the overall limits on leases and
+ * replies apply. */
 #ifndef DOMAIN_SHARE_H
 #define DOMAIN_SHARE_H
 

@@ -7,6 +7,9 @@
  *   a journal record's data 'j', the start's salt:8, its number:8
  *
  * The database's `key` record has the label, in clear. The journal shares it.
+ * The `identity` record also stays in clear. The encrypted record `owner` has
+ * the same layout as `identity`, but contains the format (1 to 4) to which the
+ * directory returns if encryption is turned off.
  *
  * Checksums stay outside, and cover the ciphertext. So the rules for torn and
  * damaged records need no key, and are those of the other formats. A record

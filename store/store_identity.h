@@ -21,7 +21,13 @@
  * The checksum is XXH3 (64 bits, seed 0) over the lines before it. A file
  * that differs in any byte from this form counts as damaged. `boot` counts
  * the starts, and is on disk before the node sends anything. `own`, `before`
- * and `before-boot` are those of the Hello (domain/lineage.h). */
+ * and `before-boot` are those of the Hello (domain/lineage.h).
+ *
+ * A start writes its `boot` to the database first, and then to this file. So
+ * the database's `boot` must equal the file's or exceed it by one; otherwise
+ * one of the two is an older copy. If the database is ahead, the last start
+ * stopped before it stored anything, so the journal isn't compared with the
+ * database. */
 #ifndef STORE_STORE_IDENTITY_H
 #define STORE_STORE_IDENTITY_H
 

@@ -20,6 +20,10 @@
  * neither an older copy nor another node's. store_compress.c compresses long
  * data.
  *
+ * From format 3 on, the journal omits what a node can derive again from the
+ * Raft log: rows, checkpoints, events and trims. The journal never contains the
+ * timeline.
+ *
  * A damaged last record looks like a torn one. So after each sync, a file of
  * its own gets the record's number, the *seal*:
  *

@@ -23,6 +23,20 @@
  * time_ms), 8 bytes each, seeded with the XXH3 of its data (seed 0). The
  * chain before the first entry is 0.
  *
+ * The table `meta` contains these records (store_cipher.h adds two more):
+ *
+ *   identity    the format, cluster, node, incarnation and boot
+ *   state       the term, the vote, both ends of the log, the active table of
+ *               rows, and the revision at which the stored history begins
+ *   checkpoint  the checkpoint of the active table
+ *   incoming    the checkpoint of a snapshot that is still arriving
+ *   promise     the longest election timeout for which the node may have
+ *               promised its vote
+ *   erasures    the events that the node still has to erase. The record keeps
+ *               the layout of 0.3.0 until a checkpoint has command version 9
+ *   timeline    the extent of the timeline
+ *   journal     the last journal record that the database contains
+ *
  * No batch is split between transactions. Installing a snapshot switches the
  * active table, replaces `checkpoint`, and moves the start of the log there.
  * It drops the log unless the log has the checkpoint's own entry. The

@@ -35,7 +35,8 @@ static X509 *first_in(const char *text)
     return x;
 }
 
-/* `signer` is NULL for an authority. */
+/* `signer` is NULL for an authority. A certificate never outlasts its CA, even
+ * if `days` asks for more. */
 static struct cert_draft begin(X509 *signer, uint32_t days)
 {
     struct cert_draft d = {X509_new(), EVP_EC_gen("P-256"), signer, false};

@@ -20,6 +20,7 @@
  * `baton cert issue` adds a new node to cluster.conf, and appends nodes.conf or
  * relays.conf to the new settings. `renew` refuses a certificate of another CA.
  * `setup grow` skips machines that are already listed with the same ports.
+ * `setup join` adds at most seven nodes in one call (CLI_POSITIONAL_MAX).
  * `setup verify` picks the newest snapshot by the time in a scheduled
  * snapshot's name, or else by the file's date. A token rotation leaves alone a
  * relay folder that holds another identity's token. install.sh recognizes its

@@ -9,7 +9,11 @@
  * named roles such as `lead("sync")`, semaphores, rooms, and sessions that only
  * observe. It also ignores servers that report device capabilities or a
  * negative priority, because such servers are meant to compete with
- * browsers. */
+ * browsers.
+ *
+ * `baton doctor` runs the search only while all nodes are healthy. The search
+ * sees a job only after its first run, and a lock only while a server holds the
+ * lock or waits for it. */
 #ifndef CLI_STATUS_CLI_COLLISIONS_H
 #define CLI_STATUS_CLI_COLLISIONS_H
 

@@ -14,6 +14,7 @@ podAnnotations: {}
 # The pods run as user and group 10001, without capabilities, on a read-only
 # image. A field here replaces that default, and "" removes it. OpenShift needs
 # { runAsUser: "", runAsGroup: "", fsGroup: "" }.
+# With the defaults, all pods meet the `restricted` Pod Security Standard.
 podSecurityContext: {}
 securityContext: {}
 

@@ -20,7 +20,8 @@ void node_http_story(struct node *n, uint64_t ticket,
 bool node_http_shows_names(const struct node *n);
 /* Adds an answer's result to the open object. */
 void node_http_put_result(struct json_writer *w, const Pb__ClientMessage *m);
-/* Write the whole answers of /status and /overview. They use n->answer. */
+/* Write the whole answers of /status and /overview. They use n->answer. Only
+ * the dashboard reads /overview, so its format may change in any release. */
 void node_http_put_status(struct node *n, struct json_writer *w);
 void node_http_put_overview(struct node *n, uint32_t samples_max,
                             struct json_writer *w);

@@ -4,7 +4,10 @@
  *   address space:  | reservations | buffers | the database's map |
  *
  * Lowers the defaults of buffers, `map-mb` and `capacity-percent`, but never a
- * setting that was given. Owns no memory. */
+ * setting that was given. Owns no memory.
+ *
+ * Under `ulimit -v`, the map gets the remaining address space. The log and the
+ * history may each use an eighth of that space (node/log/node_checkpoint.c). */
 #ifndef NODE_DAEMON_SIZING_H
 #define NODE_DAEMON_SIZING_H
 

@@ -9,6 +9,9 @@
  * So users who fill the node leave capacity for hand-offs, for new sessions,
  * and for the lease that a deletion needs.
  *
+ * As size.bytes fills, the node refuses shared data at about 81%, states and
+ * replies at 84%, sessions at 86%, and leases at 87%.
+ *
  * A pool keeps the pages that it has touched, until the node restarts. The
  * *spare* eighth lets one pool grow after another has shrunk.
  *

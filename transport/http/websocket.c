@@ -18,7 +18,9 @@
 #define PACKED_BIT 0x40
 /* A client that pings without reading gets no more pongs behind this much. */
 #define UNREAD_BYTES_MAX (1u << 20)
-/* The owner limits messages, and never sees frames that add nothing to one. */
+/* The owner limits messages, and never sees frames that add nothing to one:
+ * pings, pongs and empty fragments. A client that exceeds this rate is
+ * disconnected. Bursts of up to 1,000 such frames pass (RATE_BURST_MS). */
 #define DATALESS_PER_SECOND 100
 
 /* The reader of frames. wslay's has 4 KiB, so a connection has one only until

@@ -114,7 +114,8 @@ struct stream {
     bool wrote; /* since the last stream_stalls() */
     /* Frames in this direction are followed by a checksum over their length and
      * body. TCP's own misses some damage, and a wrong index in an
-     * acknowledgement could commit an entry that isn't stored. */
+     * acknowledgement could commit an entry that isn't stored. The checksum is
+     * XXH3 (64 bits, seed 0, big-endian). */
     bool checks_in;
     bool checks_out;
     /* no more reads and writes; received frames can still be taken */

@@ -11,6 +11,9 @@
  * write, so the relay checks the handle's secret only if the session has no
  * `tab`. A slot's keys are in its pool's group.
  *
+ * Saved progress and published values are hidden keys, so they count toward the
+ * group's limits on shared state.
+ *
  * The session's relay deletes a published value after the close. If that relay
  * dies, or only other relays saw the publish, the key stays until the next
  * holder replaces it. */

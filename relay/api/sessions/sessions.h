@@ -35,6 +35,13 @@
  * 4. A relay lets a successor begin only when the caller says that it has
  *    stopped, or when all given and inherited rights have run out.
  *
+ * The relay's lease lasts at least 10 s, and at least twice as long as the
+ * right (backend_client_for_right()). If the relay crashes, a little less than
+ * two thirds of that lease remain at worst. The caller keeps its epoch if it
+ * renews at another relay within that time plus holder_grace_ms. If the caller
+ * is demoted while its relay is down, the successor waits until the relay's
+ * lease has expired.
+ *
  * A session is plain or sealed (session_request.h). A plain session has only
  * the options of the first release, and its TTL is in its tab's name. A sealed
  * session has its TTL and options in the handle, and its secret covers them.

@@ -12,6 +12,9 @@
  * After a stall, the echoes of several pings arrive at once. They form one
  * *round*, because they are evidence of only one delay.
  *
+ * The timeouts can only grow once late echoes have arrived. So if the round
+ * trip suddenly exceeds about 3 seconds, an ordinary failover happens first.
+ *
  * Nothing here affects safety. hub_right.c limits each right to the time that
  * the cluster will wait for. */
 #ifndef RELAY_HUB_SESSIONS_LATENCY_H

@@ -3,7 +3,7 @@
 // in events with the time, and carries out the actions.
 //
 // The libraries for Node.js and Python have the same machines.
-// docs/internals/server-libraries.md lists their transitions.
+// docs/internals/server-libraries.md lists their states.
 package machine
 
 import (
