@@ -24,6 +24,7 @@ static const struct {
     [SYMPTOM(TOKENS_REFUSED)] = {5 * MINUTE_MS, 1, 25},
     [SYMPTOM(TOKEN_WITHOUT_KEY)] = {10 * MINUTE_MS, 1, 0},
     [SYMPTOM(PAGES_SLOW)] = {5 * MINUTE_MS, 1, 1},
+    [SYMPTOM(ALL_ORIGINS_REFUSED)] = {MINUTE_MS, 10, 90},
 };
 
 /* Returns the rise of a kind's totals within its window. */

@@ -17,7 +17,7 @@
 
 /* SYMPTOM(STALLS) */
 #define SYMPTOM(name) PB__SYMPTOM_KIND__SYMPTOM_##name
-#define SYMPTOM_KINDS (SYMPTOM(PAGES_SLOW) + 1)
+#define SYMPTOM_KINDS (SYMPTOM(ALL_ORIGINS_REFUSED) + 1)
 
 #define SYMPTOM_SAMPLE_MS 10000u
 /* Enough for the longest window, which is 15 minutes. */

@@ -54,11 +54,13 @@ static const struct finding_type types[FINDING_KINDS] = {
         {"cut_off", "critical", EFFECT_DEGRADES,
          "Open the port in `peers` between the nodes, and give them the same "
          "secret-file and tls-ca. Its log has the reason, as "
-         "peer_unreachable, peer_refused_us or tls_refused."},
+         "peer_unreachable, peer_refused_us or tls_refused. If the finding "
+         "comes and goes, look for packet loss."},
     [FINDING_NO_LINK] =
         {"no_link", "critical", EFFECT_DEGRADES,
          "Open the port in `peers` between these nodes, in both directions. "
-         "They need each other when the leader fails."},
+         "They need each other when the leader fails. If the finding comes "
+         "and goes, look for packet loss."},
     [FINDING_NO_LEADER] =
         {"no_leader", "critical", EFFECT_ALARMS,
          "Start the missing nodes, or repair the network between them. "
@@ -71,7 +73,8 @@ static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_UNREACHABLE] =
         {"unreachable", "critical", EFFECT_DEGRADES,
          "Open its port in `clients` to this machine and to your programs, "
-         "or run this command where that port is open."},
+         "or run this command where that port is open. If the finding comes "
+         "and goes, look for packet loss."},
     [FINDING_ALARM] = {"alarm", "critical", EFFECT_ALARMS,
                        "See Alarms in the manual's runbook.md."},
     [FINDING_RELAY_REFUSED] =
@@ -110,6 +113,10 @@ static const struct finding_type types[FINDING_KINDS] = {
                             add_relay},
     [FINDING_RELAY_ALL_TOKENS] = {"relay_tokens", "warning", EFFECT_DEGRADES,
                                   check_tokens},
+    [FINDING_RELAY_ORIGINS] =
+        {"relay_origins", "warning", EFFECT_DEGRADES,
+         "The relay's log names the origin, as origin_refused. If it is yours, "
+         "add it to the relay's setting `origin`."},
     [FINDING_RELAY_NO_PAGES] =
         {"relay_no_pages", "warning", EFFECT_RISK,
          "Check the proxy and the network in front of it, with baton probe. "

@@ -54,6 +54,9 @@ static const struct {
                                "valid tokens came without their device's key"},
     [SYMPTOM(PAGES_SLOW)] = {FINDING_NONE, FINDING_RELAY_PAGES_SLOW,
                              14 * MINUTE_MS, "pings of pages took over 1 s"},
+    [SYMPTOM(ALL_ORIGINS_REFUSED)] =
+        {FINDING_NONE, FINDING_RELAY_ORIGINS, 20000,
+         "connections were refused because of their page's origin"},
 };
 
 static void add(const struct vitals *v, struct finding *like,

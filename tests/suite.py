@@ -56,6 +56,7 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'alerts_test': {'needs': ['prometheus']},
     'causes_test': {'needs': ['fault_tools'], 'cores': 1},
     'disk_test': {'cores': 1},
+    'diagnosis_test': {'tier': SOAK, 'needs': ['fault_tools'], 'seconds': 1800},
     'deploy_test': {'needs': ['fault_tools', 'deploy_tools',
                               'modules tests/deploy']},
     'faults_run_test': {'needs': ['fault_tools', 'sdk', *CHROMIUM],

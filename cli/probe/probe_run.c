@@ -205,7 +205,8 @@ static const char *cause_of_silence(const struct probe_device *d)
         return "Connecting took most of the time: DNS or the network is slow.";
     }
     return d->welcomed
-               ? "The relay answers, but its cluster doesn't: run baton doctor."
+               ? "The relay answers, but can't reach a working cluster: run "
+                 "baton doctor."
                : probe_cause(&d->socket);
 }
 

@@ -30,6 +30,8 @@ static void count_edge(const struct edge *edge, struct symptom_totals *t)
     t->all[SYMPTOM(TOKENS_REFUSED)] = (uint32_t)c.accepted;
     t->bad[SYMPTOM(ALL_TOKENS_REFUSED)] = (uint32_t)c.refused_token;
     t->all[SYMPTOM(ALL_TOKENS_REFUSED)] = (uint32_t)c.accepted;
+    t->bad[SYMPTOM(ALL_ORIGINS_REFUSED)] = (uint32_t)c.refused_origin;
+    t->all[SYMPTOM(ALL_ORIGINS_REFUSED)] = (uint32_t)c.accepted;
     t->bad[SYMPTOM(TOKEN_WITHOUT_KEY)] = (uint32_t)c.unproven;
 }
 
@@ -42,6 +44,9 @@ void self_symptoms_turn(struct symptoms *s, const struct metrics_from *from,
     }
     count_hub(up->hub, &t);
     count_edge(from->edge, &t);
+    /* Refused origins may belong to strangers. That is likely while other pages
+     * are connected, so each answered ping counts as a good case. */
+    t.all[SYMPTOM(ALL_ORIGINS_REFUSED)] += t.all[SYMPTOM(PAGES_SLOW)];
     t.bad[SYMPTOM(TLS_REFUSED)] = (uint32_t)tls_refusals();
     if (from->backend != NULL && backend_webhook(from->backend) != NULL) {
         t.bad[SYMPTOM(WEBHOOK_DROPS)] =

@@ -359,12 +359,15 @@ def link_between_nodes_cut(lab: Lab) -> None:
 
 
 def packet_loss_at_the_leader(lab: Lab) -> None:
+    """No finding names this fault, so the users must be served through it."""
     site = Site(lab)
     node = site.cluster.leader()
     with site.fault(stop_dropping):
         drop(*('ip %s %s numgen random mod 100 < 20' % (end, node.host.address)
                for end in ('saddr', 'daddr')))
-        site.doctor_names(r'\w+ on %d: .*(packet|retransmi)' % node.id)
+        for _ in range(40):
+            site.await_writes()
+        site.show('doctor', site.doctor())
 
 
 def backup_folder_unwritable(lab: Lab) -> None:
@@ -462,7 +465,7 @@ def wrong_origin(lab: Lab) -> None:
     site = Site(lab)
     with site.misconfigured(site.relays, {'origin': 'https://old.example'}):
         site.probe_names(site.relays[0], 'hello: .*origin.* Likely cause')
-        site.show('doctor', site.doctor())
+        site.doctor_names('relay_origins on relay[12]')
 
 
 def certificate_for_another_name(lab: Lab) -> None:

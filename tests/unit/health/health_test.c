@@ -231,7 +231,9 @@ static void sample(Pb__SymptomKind kind, uint32_t bad_n, uint32_t samples_n,
     for (uint32_t i = 0; i <= samples_n; i++) {
         symptoms_sample(&symptoms, &totals, (uint64_t)i * SYMPTOM_SAMPLE_MS);
         totals.bad[kind] += i < bad_n ? 10 : 0;
-        totals.all[kind] += kind == SYMPTOM(ALL_TOKENS_REFUSED) ? 10 : 20;
+        const bool needs_all = kind == SYMPTOM(ALL_TOKENS_REFUSED) ||
+                               kind == SYMPTOM(ALL_ORIGINS_REFUSED);
+        totals.all[kind] += needs_all ? 10 : 20;
     }
     const size_t n = symptoms_list(&symptoms, &list);
     nodes[2].checkup.symptoms = list.pointers;
@@ -272,6 +274,8 @@ static void symptoms_count_while_they_last(void **state)
         {SYMPTOM(TOKEN_WITHOUT_KEY), true,
          "HEALTHY; relay_token_without_key on relay west"},
         {SYMPTOM(PAGES_SLOW), false, "HEALTHY; relay_pages_slow on relay west"},
+        {SYMPTOM(ALL_ORIGINS_REFUSED), false,
+         "DEGRADED; relay_origins on relay west"},
     };
     const uint32_t quarter_n = 15 * 60000 / SYMPTOM_SAMPLE_MS;
     (void)state;
