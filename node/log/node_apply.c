@@ -167,7 +167,7 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (command != NULL && command->op_case == PB__COMMAND__OP_NODE_SEEN) {
         node_peer_seen(n, command->node_seen);
     }
-    node_outage_entry(n, entry->term, command);
+    node_outage_entry(n, command);
     registry_apply(n->registry, &e, &n->result);
     n->applied = entry->index;
     n->counters.entries_applied++;

@@ -79,22 +79,32 @@ void node_outage_heard(struct node *n, const Pb__PeerFrame *frame)
 
 /* --- what the log shows --------------------------------------------------- */
 
-/* A leader that commits nothing leaves the first entries of its term, which a
- * later leader commits. It proposes other entries only once those are applied.
- * The entries of our own term come after the outage that we look for. */
-void node_outage_entry(struct node *n, raft_term term,
-                       const Pb__Command *command)
+static enum outage_evidence evidence_of(const Pb__Command *command)
+{
+    if (command == NULL || command->op_case == PB__COMMAND__OP_TERM_START) {
+        return EVIDENCE_NONE; /* even a leader that commits nothing has these */
+    }
+    return command->op_case == PB__COMMAND__OP_RECORD_ACTION &&
+                   command->record_action->outage_from_ms != 0
+               ? EVIDENCE_RECORD
+               : EVIDENCE_WORK;
+}
+
+/* The registry has the time of the previous entry, or of its checkpoint. Work
+ * since our start doesn't count: its leader would have told us, unless it still
+ * owed a record. */
+void node_outage_entry(struct node *n, const Pb__Command *command)
 {
     struct outage_watch *o = &n->outage;
-    if (!o->skips_last) {
-        o->logged_wall_ms = registry_wall_ms(n->registry);
+    const uint64_t wall_ms = registry_wall_ms(n->registry);
+    const bool is_before_start =
+        wall_ms + (n->now_ms - n->started_ms) < n->wall_ms;
+    if (o->last == EVIDENCE_RECORD ||
+        (o->last == EVIDENCE_WORK && is_before_start)) {
+        o->logged_wall_ms = wall_ms;
     }
-    o->skips_last = command == NULL ||
-                    command->op_case == PB__COMMAND__OP_TERM_START ||
-                    (raft_role_now(n->raft) == RAFT_LEADER &&
-                     term == raft_term_now(n->raft));
-    if (!o->skips_last && command->op_case == PB__COMMAND__OP_RECORD_ACTION &&
-        command->record_action->outage_from_ms != 0) {
+    o->last = evidence_of(command);
+    if (o->last == EVIDENCE_RECORD) {
         o->recorded_ms = n->now_ms;
     }
 }

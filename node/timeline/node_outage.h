@@ -23,6 +23,13 @@
 #include "node/node.h"
 #include "proto/codec.h"
 
+/* What an entry shows about the time at which it was proposed. */
+enum outage_evidence {
+    EVIDENCE_WORK = 0, /* the cluster probably worked */
+    EVIDENCE_RECORD,   /* the log has all earlier outages */
+    EVIDENCE_NONE,
+};
+
 struct outage_watch {
     bool knows; /* `worked_ms` is valid */
     /* By our clock. It is negative if the machine has booted since then. */
@@ -38,16 +45,15 @@ struct outage_watch {
 
     /* The time of the last entry which shows that the cluster worked. */
     uint64_t logged_wall_ms;
-    bool skips_last;      /* the last applied entry doesn't show that */
-    uint64_t recorded_ms; /* when we last applied a record; 0: never */
+    enum outage_evidence last; /* of the last applied entry */
+    uint64_t recorded_ms;      /* when we last applied a record; 0: never */
 };
 
 /* Call these two for each frame to or from a peer. */
 void node_outage_send(struct node *n, Pb__PeerFrame *frame);
 void node_outage_heard(struct node *n, const Pb__PeerFrame *frame);
 /* Call it before an entry is applied. `command` is NULL if it has none. */
-void node_outage_entry(struct node *n, raft_term term,
-                       const Pb__Command *command);
+void node_outage_entry(struct node *n, const Pb__Command *command);
 void node_outage_tick(struct node *n);
 /* Call it when the node is told to stop. */
 void node_outage_stop(struct node *n);
