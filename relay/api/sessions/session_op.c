@@ -648,7 +648,7 @@ static void step_ready(struct session_op *op)
         waiter_submitted(&op->waiter,
                          baton_policy(op->client->baton, &call, &q, NULL));
     } else if (session_op_params(op)->sessions.only_try &&
-               s->roles[key_baton(&op->key)].epoch == 0) {
+               session_op_role(op, key_baton(&op->key))->epoch == 0) {
         read_holder(op);
     } else if (key_is_worker(&op->key)) {
         (void)fetch_state_if_needed(op, OF_PARTITION);
