@@ -1,4 +1,4 @@
-# Made by ./dev chart from deploy/helm (7a501060f710). Change your own copy:
+# Made by ./dev chart from deploy/helm (00aa2694e71c). Change your own copy:
 # docs/reference/kubernetes.md has the steps.
 # Without TLS or identities, this is all that protects the ports for clients
 # and HTTP. Label the namespaces of your programs and of Prometheus with

@@ -1,4 +1,4 @@
-# Made by ./dev chart from deploy/helm (966c75106b7f). Change your own copy:
+# Made by ./dev chart from deploy/helm (902fe874a8e5). Change your own copy:
 # docs/reference/kubernetes.md has the steps.
 # Without `from`, all pods reach the HTTP port.
 apiVersion: networking.k8s.io/v1
