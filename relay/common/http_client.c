@@ -244,6 +244,8 @@ bool http_client_set_up(struct http_client *c, CURL *curl,
            /* A proxy would resolve a loopback address to itself. */
            (!c->loopback || curl_easy_setopt(curl, CURLOPT_PROXY, "") == 0) &&
            set_authorities(c, curl) &&
+           /* A resumed TLS session would outlive the removal of its CA. */
+           curl_easy_setopt(curl, CURLOPT_SSL_SESSIONID_CACHE, 0L) == 0 &&
            curl_easy_setopt(curl, CURLOPT_SSLVERSION,
                             (long)CURL_SSLVERSION_TLSv1_2) == 0 &&
            curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == 0 &&
