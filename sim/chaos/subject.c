@@ -158,4 +158,18 @@ void subject_draw(uint64_t seed, struct sim_options *out)
     if (out->buffers_n > 0 && out->lasting) {
         out->buffers_n = (uint32_t)max_u64(out->buffers_n, 16);
     }
+    /* The healed majority may include a node that needs a snapshot. */
+    if (out->lasting) {
+        subject_speed_up_catchup(out);
+    }
+}
+
+void subject_speed_up_catchup(struct sim_options *o)
+{
+    /* A read waits for a write, and each part of a snapshot for a round trip.
+     */
+    const uint64_t part_us = o->disk_max_us + 2 * o->delay_max_us;
+    if (o->read_bytes != 0) {
+        o->read_bytes = max_u64(o->read_bytes, part_us / 20);
+    }
 }

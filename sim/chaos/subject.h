@@ -19,6 +19,10 @@
 const char *subject_name(enum sim_subject subject);
 /* Draws all options of a run, including its features (feature.h). */
 void subject_draw(uint64_t seed, struct sim_options *out);
+/* Lengthens short disk reads until a node catches up at 50 KB a second, which
+ * is faster than clients add data. Call it if the run's rules have a deadline
+ * that may pass while a node is still receiving a snapshot. */
+void subject_speed_up_catchup(struct sim_options *o);
 /* Returns the time that a drawn run gets to elect a leader before its faults
  * begin. */
 uint64_t subject_boot_us(const struct sim_options *o);

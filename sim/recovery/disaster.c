@@ -6,6 +6,7 @@
 
 #include "client/calls/calls.h"
 #include "domain/generation.h"
+#include "sim/chaos/subject.h"
 #include "sim/recovery/disaster_state.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/room_oracle.h"
@@ -681,13 +682,7 @@ static void begin(struct disaster *d, uint32_t nodes)
         o->checkpoint_entries = (uint32_t)sim_magnitude(&d->random, 8, 100);
         o->read_bytes = sim_magnitude(&d->random, 256, 4096);
     }
-    /* A read waits for a write, and each part of a snapshot for a round trip. A
-     * node must still catch up faster than the callers add data, so it gets at
-     * least 50 KB a second. */
-    if (o->read_bytes != 0) {
-        o->read_bytes =
-            max_u64(o->read_bytes, (o->disk_max_us + 2 * o->delay_max_us) / 20);
-    }
+    subject_speed_up_catchup(o);
     if (sim_chance(&d->random, 300)) {
         o->events_keep = (uint32_t)min_u64(o->events_keep,
                                            sim_magnitude(&d->random, 20, 200));
