@@ -111,6 +111,8 @@ class Terminal {
       PATH: home === server ? `${BIN}:${process.env.PATH}` : process.env.PATH,
       NO_COLOR: "1",
       npm_config_offline: "true",
+      // Debian's npm 9.2 would copy a folder, and download its dependencies.
+      npm_config_install_links: "false",
       npm_config_ignore_scripts: "true",
       npm_config_audit: "false",
       npm_config_update_notifier: "false",
