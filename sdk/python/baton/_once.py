@@ -122,8 +122,8 @@ class Once:
     # As a decorator
 
     @overload
-    def __call__(  # type: ignore[misc]
-        self, function: Callable[..., Coroutine[Any, Any, T]],
+    def __call__(
+        self, function: Callable[..., Coroutine[Any, Any, T | None]],
     ) -> Callable[..., Coroutine[Any, Any, T | None]]:
         ...
 
