@@ -63,7 +63,9 @@ static bool is_fresh(struct node *n)
 void node_outage_heard(struct node *n, const Pb__PeerFrame *frame)
 {
     struct outage_watch *o = &n->outage;
-    if (frame->worked_ago_ms == 0 || frame->worked_ago_ms > n->wall_ms) {
+    /* A frame of an earlier term may have been under way for any time. */
+    if (frame->worked_ago_ms == 0 || frame->worked_ago_ms > n->wall_ms ||
+        frame->term != raft_term_now(n->raft)) {
         return;
     }
     const int64_t ago_ms = (int64_t)frame->worked_ago_ms;
