@@ -13,6 +13,8 @@ from offline import generation_in, recover, restore, says
 # The history has 500 entries, and a node that misses 100 needs a snapshot.
 FORGETFUL = {'events_keep': 500, 'checkpoint_entries': 32,
              'log_keep_entries': 32}
+# The log's times follow the Raft leader's clock this closely (session/wall.c).
+WALL_SLACK_MS = 100
 
 
 def fail_over(relay, user):
@@ -178,7 +180,7 @@ def outages_are_told_with_their_times(lab):
             at, 'why', 'acme/alice')['outages'])[0]
         # A leader notices the loss of its followers only after a timeout.
         assert outage['from_ms'] <= began_ms + 1000 < ended_ms
-        assert ended_ms <= outage['to_ms']
+        assert ended_ms <= outage['to_ms'] + WALL_SLACK_MS
         during_ms = began_ms + 2000
         says(lab.plain(cluster, 'why', 'acme/alice', '--at', during_ms)[0],
              'was last known to work', 'worked again', 'had an outage between',
