@@ -31,10 +31,21 @@ static bool has_revision(const struct node *n, raft_index revision)
     return from != 0 && from <= revision && revision <= n->applied;
 }
 
+/* While the disk read the page, a trim may have shortened our timeline, or our
+ * own copy may have lengthened it. The page is complete for the shorter one. */
+static const struct timeline_extent *
+extent_of_page(const struct node *n, const struct timeline_question *q)
+{
+    const struct timeline_extent *now = node_timeline_extent(n);
+    return timeline_known_from(now) < timeline_known_from(&q->extent)
+               ? &q->extent
+               : now;
+}
+
 static void answer(struct node *n, const struct timeline_question *q,
                    Pb__TimelinePage *page)
 {
-    const struct timeline_extent *e = node_timeline_extent(n);
+    const struct timeline_extent *e = extent_of_page(n, q);
     Pb__TimelineCopy m = PB__TIMELINE_COPY__INIT;
     m.ticket = q->ticket;
     m.applied = n->applied;
@@ -48,7 +59,8 @@ static void answer(struct node *n, const struct timeline_question *q,
 static void take_question(struct node *n, raft_id peer,
                           const Pb__TimelineCopy *m)
 {
-    const struct timeline_question q = {peer, m->ticket, m->to};
+    const struct timeline_question q = {peer, m->ticket, m->to,
+                                        *node_timeline_extent(n)};
     struct timeline_question *all = n->timeline_copies.questions;
     if (!has_revision(n, m->to)) {
         answer(n, &q, NULL);
@@ -57,7 +69,7 @@ static void take_question(struct node *n, raft_id peer,
     const struct timeline_range range = {
         .next = m->next,
         .last_partition = TIMELINE_MARKS,
-        .from = max_u64(m->from, timeline_known_from(node_timeline_extent(n))),
+        .from = max_u64(m->from, timeline_known_from(&q.extent)),
         .to = m->to};
     for (size_t i = 0; i < countof(n->timeline_copies.questions); i++) {
         if (all[i].peer == 0) {

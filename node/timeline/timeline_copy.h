@@ -15,6 +15,7 @@
 
 #include "node/node.h"
 #include "proto/codec.h"
+#include "store/timeline_keys.h"
 
 /* Our own copy of one gap. */
 struct timeline_copy {
@@ -38,6 +39,8 @@ struct timeline_question {
     raft_id peer; /* 0: none */
     uint64_t ticket;
     raft_index to;
+    /* Our extent when the disk was asked. */
+    struct timeline_extent extent;
 };
 
 struct timeline_copies {
