@@ -293,6 +293,7 @@ void hub_conn_due(struct hub *h, struct browser_conn *c)
     /* In the first two cases, the timer was the deadline for the hello. A
      * membership's hello waits until its rights in the room are read. */
     if (c->is_member && c->member->rights == 0) {
+        hub_conn_note_end(c, END_REASON(RELAY_LOST));
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_BUSY,
                        "the cluster doesn't say whether the user may join: try "
                        "again later");

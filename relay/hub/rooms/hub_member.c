@@ -188,6 +188,7 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
     /* A cluster without shared state has no admissions, the keys by which a
      * backend gives rights in a room. */
     if (page == NULL && r->status != BATON_UNSUPPORTED) {
+        hub_conn_note_end(m->inner, END_REASON(REFUSED));
         hub_conn_close(h, m->inner, PB__CLOSE_CODE__CLOSE_BUSY, r->message);
         return;
     }
