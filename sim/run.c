@@ -210,6 +210,16 @@ static bool await_calm(struct sim_world *w)
     return true;
 }
 
+/* A slow workload may make no call for seconds, which would prove nothing. */
+static void ask_if_idle(struct sim_world *w)
+{
+    for (uint32_t i = 0; i < w->clients_n; i++) {
+        if (w->clients[i]->ops_n == 0) {
+            program_call(w->clients[i], SIM_OP_LEADER);
+        }
+    }
+}
+
 /* L4: clients get answers again. The leader may have to be replaced first;
  * after that two attempts are enough. call_oracle.c checks each call. */
 static bool await_answers(struct sim_world *w)
@@ -218,6 +228,9 @@ static bool await_answers(struct sim_world *w)
     uint64_t since = w->now_us;
     uint64_t until = since + within_ms * SIM_MS;
     while (w->now_us < until && oracle_answered_us(w) <= since + SIM_S) {
+        if (w->now_us == since + 2 * SIM_S) {
+            ask_if_idle(w);
+        }
         if (!go_on(w, 100 * SIM_MS)) {
             return false;
         }
