@@ -634,7 +634,7 @@ static void receive_frame(struct node *n, raft_id from,
         receive_other(n, from, frame);
     }
     node_lag_heard(n, from, frame->applied);
-    node_outage_heard(n, frame);
+    node_outage_heard(n, from, frame);
     compare_hash(n, from, frame->hash_index, frame->hash);
     if (frame->disk_stalled) {
         make_way_for_majority(n);

@@ -80,6 +80,11 @@ struct catchup {
     /* * node_backup.c: the hash of its last backup that we have proposed an
      * event for, and our term then. */
     uint64_t backup_recorded;
+
+    /* * node_outage.c: its clock in its last frame (0: unknown), and ours when
+     * that frame arrived. */
+    uint64_t clock_ms;
+    uint64_t clock_heard_ms;
 };
 
 void node_peer_frame(struct node *n, raft_id from, struct bytes body);

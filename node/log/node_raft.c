@@ -62,7 +62,7 @@ void node_send_peer(struct node *n, raft_id to, Pb__PeerFrame *frame)
     member_status_send(n, to, frame);
     node_backup_send(n, to, frame);
     node_prefer_send(n, frame);
-    node_outage_send(n, frame);
+    node_outage_send(n, to, frame);
     const struct state_hash *h = node_hash_last(n);
     if (h != NULL) {
         frame->hash_index = h->index;

@@ -7,6 +7,8 @@
 
 /* An ordinary election is shorter, and no lease ends that soon. */
 #define OUTAGE_MS 2000u
+/* A peer whose idea of our clock is further ahead knew it before a reboot. */
+#define AHEAD_MS_MAX 1000u
 
 static uint64_t outage_ms(const struct node *n)
 {
@@ -28,55 +30,33 @@ static uint64_t age_ms(const struct node *n)
 
 /* --- what peers know ------------------------------------------------------ */
 
-static bool is_vote_reply(const Pb__PeerFrame *frame)
+void node_outage_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
 {
-    return frame->type == RAFT_VOTE_REPLY && !frame->pre;
-}
-
-void node_outage_send(struct node *n, Pb__PeerFrame *frame)
-{
-    struct outage_watch *o = &n->outage;
-    if (frame->type == RAFT_VOTE && !frame->pre &&
-        frame->term != o->asked_term) {
-        o->asked_term = frame->term;
-        o->asked_ms = n->now_ms;
+    const struct catchup *c = node_catchup(n, to);
+    const bool leads = raft_role_now(n->raft) == RAFT_LEADER;
+    const bool votes = frame->type == RAFT_VOTE_REPLY && !frame->pre;
+    if (!leads) {
+        frame->clock_ms = n->now_ms;
     }
-    if (o->knows &&
-        (raft_role_now(n->raft) == RAFT_LEADER || is_vote_reply(frame))) {
+    if ((leads || votes) && n->outage.knows && c != NULL && c->clock_ms != 0) {
         frame->worked_ago_ms = max_u64(age_ms(n), 1);
+        frame->sent_after_ms = c->clock_ms + (n->now_ms - c->clock_heard_ms);
     }
 }
 
-/* After a long gap, a leader's frames may be old ones that have waited for us.
- * They count again once they have kept coming for an election timeout. */
-static bool is_fresh(struct node *n)
+void node_outage_heard(struct node *n, raft_id from, const Pb__PeerFrame *frame)
 {
-    struct outage_watch *o = &n->outage;
-    if (o->heard_ms != 0 && n->now_ms > o->heard_ms + outage_ms(n)) {
-        o->heard_since_ms = n->now_ms;
+    struct catchup *c = node_catchup(n, from);
+    if (c != NULL && frame->clock_ms != 0) {
+        c->clock_ms = frame->clock_ms;
+        c->clock_heard_ms = n->now_ms;
     }
-    o->heard_ms = n->now_ms;
-    return o->heard_since_ms == 0 ||
-           n->now_ms > o->heard_since_ms + n->options.election_ms;
-}
-
-void node_outage_heard(struct node *n, const Pb__PeerFrame *frame)
-{
-    struct outage_watch *o = &n->outage;
-    /* A frame of an earlier term may have been under way for any time. */
     if (frame->worked_ago_ms == 0 || frame->worked_ago_ms > n->wall_ms ||
-        frame->term != raft_term_now(n->raft)) {
+        frame->sent_after_ms > n->now_ms + AHEAD_MS_MAX) {
         return;
     }
-    const int64_t ago_ms = (int64_t)frame->worked_ago_ms;
-    if (!is_vote_reply(frame)) {
-        if (is_fresh(n)) {
-            advance(o, (int64_t)n->now_ms - ago_ms);
-        }
-    } else if (frame->term == o->asked_term) {
-        /* However late the reply is, it left after our request. */
-        advance(o, (int64_t)o->asked_ms - ago_ms);
-    }
+    const uint64_t sent_ms = min_u64(frame->sent_after_ms, n->now_ms);
+    advance(&n->outage, (int64_t)sent_ms - (int64_t)frame->worked_ago_ms);
 }
 
 /* --- what the log shows --------------------------------------------------- */
@@ -187,8 +167,6 @@ void node_outage_tick(struct node *n)
     }
     o->record = (struct raft_pos){0};
     advance(o, (int64_t)contact_ms);
-    o->heard_ms = contact_ms;
-    o->heard_since_ms = 0;
 }
 
 /* A single node's next start learns from this entry when the outage began. In a

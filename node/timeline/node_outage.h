@@ -14,7 +14,10 @@
  *     An idle cluster writes an entry only every 15 s, so the record says how
  *     long the outage lasted at most.
  *
- * Frames contain the time as an age, because the nodes' clocks differ.
+ * Frames contain the time as an age, because the nodes' clocks differ. A frame
+ * may have waited in a queue, so the age doesn't count from its arrival.
+ * Instead, the sender adds the earliest time at which the frame can have left,
+ * by the receiver's clock, which it knows from the receiver's own frames.
  *
  * Owner of `struct outage_watch`. */
 #ifndef NODE_TIMELINE_NODE_OUTAGE_H
@@ -36,13 +39,6 @@ struct outage_watch {
     int64_t worked_ms;
     struct raft_pos record; /* our record, until it is applied; else zeros */
 
-    /* The last frame from a leader, and the first one since a long gap. */
-    uint64_t heard_ms;
-    uint64_t heard_since_ms;
-    /* The last term in which we asked for votes, and when we first did. */
-    raft_term asked_term;
-    uint64_t asked_ms;
-
     /* The time of the last entry which shows that the cluster worked. */
     uint64_t logged_wall_ms;
     enum outage_evidence last; /* of the last applied entry */
@@ -50,8 +46,9 @@ struct outage_watch {
 };
 
 /* Call these two for each frame to or from a peer. */
-void node_outage_send(struct node *n, Pb__PeerFrame *frame);
-void node_outage_heard(struct node *n, const Pb__PeerFrame *frame);
+void node_outage_send(struct node *n, raft_id to, Pb__PeerFrame *frame);
+void node_outage_heard(struct node *n, raft_id from,
+                       const Pb__PeerFrame *frame);
 /* Call it before an entry is applied. `command` is NULL if it has none. */
 void node_outage_entry(struct node *n, const Pb__Command *command);
 void node_outage_tick(struct node *n);
