@@ -131,6 +131,11 @@ static void take_lead(struct server *s, long status, const json_t *answer)
         s->until_ms = max_u64(s->until_ms, s->lead.sent_ms + leads_ms);
         page_oracle_rights(oracle_of(s), s->author.host);
     }
+    /* A relay whose leases end before they arrive is as useless as a dead one.
+     */
+    if (leads_ms > 0 && s->until_ms <= s->process.now_ms) {
+        relay_route_retry(&s->lead);
+    }
 }
 
 static void take_data(struct server *s, long status, const json_t *answer)
