@@ -21,7 +21,7 @@ def heard(who, kind, name):
 
 
 # Each step: the sender and its frame, then each recipient with the kind of
-# frame and the fields that it must have. None: no frame is sent.
+# frame and the fields that it must have. None: the sender connects.
 CONVERSATION = (
     ('laptop', None, (
         ('laptop', 'welcome', {'version': 1, 'namespace': 'acme',
@@ -109,12 +109,10 @@ def shape(value, name=''):
 class Talk:
     """Two devices of a user that use one subprotocol."""
 
-    def __init__(self, relay, protocol):
+    def __init__(self, protocol):
         self.protocol = protocol
         self.user = protocol.replace('.', '-')
-        self.devices = {name: relay.device(
-            user=self.user, device=name, protocol=protocol, more={'kept': {}})
-            for name in ('laptop', 'phone')}
+        self.devices = {}
         self.last = {}
         self.said = []
 
@@ -140,16 +138,21 @@ class Talk:
                   for name, value in fields.items()}
         return self.devices[who].send(want_answer=True, **{op: fields})
 
-    def go_through(self):
-        phone = self.devices['phone']
+    def go_through(self, relay):
         for who, frame, answers in CONVERSATION:
-            if frame and frame.get('send', {}).get('name') == 'two':
+            if frame is None:
+                self.devices[who] = relay.device(
+                    user=self.user, device=who, protocol=self.protocol,
+                    more={'kept': {}})
+            elif frame.get('send', {}).get('name') == 'two':
                 # Messages follow the view, which isn't ordered with answers.
-                phone.knows('the tab', lambda: phone.group.get(
+                sender = self.devices[who]
+                sender.knows('the tab', lambda at=sender: at.group.get(
                     'laptop', {}).get('tabs') == 2)
             number = self.says(who, frame) if frame else 0
             for answer in answers:
                 self.hears(*answer, number=number)
+        phone = self.devices['phone']
         phone.knows('the activity', lambda: phone.group['laptop']['activity'])
         seen = phone.group['laptop']
         equal('activity', seen['activity'], 'tippt "Grüße" \\ \U0001f600')
@@ -178,9 +181,9 @@ def same_conversation(lab):
     talks = []
     for protocol in ('baton.v1', 'baton.v1.json'):
         # A device echoes only while it's read, so an idle one loses its tab.
-        talk = Talk(relay, protocol)
+        talk = Talk(protocol)
         talks.append(talk)
-        talk.go_through()
+        talk.go_through(relay)
         talk.try_options(relay)
     for node in cluster:
         node.kill()
