@@ -30,7 +30,8 @@ export class Client {
   readonly createdAt: number;
   status: Status = { state: "connecting", stale: false };
   statusAt = 0;
-  firstOnlineAt = Infinity;
+  /** When it was first online with a view, which only the cluster can give. */
+  reachedClusterAt = Infinity;
   closedByApp = false;
   closedAt = Infinity;
   /** From this time on, the library owes it each kept message. */
@@ -255,6 +256,12 @@ export class Client {
     return { ...this.#state?.all() };
   }
 
+  #noteCluster(): void {
+    if (this.status.state == "online" && this.devices.length) {
+      this.reachedClusterAt = Math.min(this.reachedClusterAt, this.#now);
+    }
+  }
+
   /** Called once a second, to find `subscribedAt`. */
   poll(): void {
     if (this.subscribedAt < Infinity) {
@@ -290,9 +297,7 @@ export class Client {
       this.#log("status", status);
       this.status = { ...status };
       this.statusAt = this.#now;
-      if (status.state == "online") {
-        this.firstOnlineAt = Math.min(this.firstOnlineAt, this.#now);
-      }
+      this.#noteCluster();
       this.closedAt = status.state == "closed" ? this.#now : Infinity;
     });
     handle.on("presence", (event) => {
@@ -301,6 +306,7 @@ export class Client {
           ? event.members.flatMap((member) => member.devices)
           : event.devices;
       this.devices = devices.filter(({ presence }) => presence != "offline");
+      this.#noteCluster();
       const own = this.devices.find(({ device }) => device == handle.device);
       if (!own?.activity) {
         this.#activityLostAt = this.seenActivities.size ? this.#now : -Infinity;

@@ -58,10 +58,11 @@ function isReported(
 }
 
 /**
- * A page that has never reached its new relays can't tell which stored data
- * belongs to their cluster. Its write may then pass a later one, which the app
- * must learn from `conflict` (guarantee 64). An update() that was computed again
- * from the later value is no conflict, so an `error` that names the key counts.
+ * A page that has never reached the cluster through its relays can't tell which
+ * stored data belongs to that cluster. Its write may then pass a later one, which
+ * the app must learn from `conflict` (guarantee 64). An update() that was computed
+ * again from the later value is no conflict, so an `error` that names the key
+ * counts.
  */
 function isReportedAfterRenaming(write: Write, later: Write): boolean {
   const versionOf = ({ client, value }: Write) =>
@@ -75,7 +76,7 @@ function isReportedAfterRenaming(write: Write, later: Write): boolean {
   const hostsOf = ({ client }: Write) =>
     client.page.relays.split(",").map((url) => new URL(url).host);
   return (
-    write.client.firstOnlineAt > write.call.at &&
+    write.client.reachedClusterAt > write.call.at &&
     !hostsOf(write).some((host) => hostsOf(later).includes(host)) &&
     later.client.reports.some(({ text }) => tells(text))
   );
