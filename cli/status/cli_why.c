@@ -1,5 +1,7 @@
 /* baton why: reads a group's present and history, and prints their story
  * (health/why/). */
+#include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +17,8 @@
 #define AROUND_MS        300000u /* before and after --at */
 #define STORY_EVENTS_MAX 20000u
 /* A node that has heard no leader for so long may lack the newest events. */
-#define OLD_VIEW_MS 3000u
+#define OLD_VIEW_MS  3000u
+#define COPY_POLL_MS 100
 
 struct why_question {
     struct cli *c;
@@ -23,7 +26,8 @@ struct why_question {
     struct why_range at; /* in ms; zeros: no --at */
     struct why_search search;
     uint64_t head;
-    uint64_t cursor; /* of the next page of sessions */
+    uint64_t cursor;      /* of the next page of sessions */
+    uint64_t deadline_ms; /* of the wait for nodes that copy the history */
 };
 
 /* --- reading -------------------------------------------------------------- */
@@ -45,6 +49,27 @@ static void take_result(struct why_question *q, const Pb__ClientMessage *m)
     }
 }
 
+/* Just after a rolling reboot, all nodes may still be copying a part of the
+ * history. Returns true if the same range should be requested again. */
+static bool awaits_copy(const struct why_question *q,
+                        const Pb__ClientMessage *m)
+{
+    if (m->reason != REASON_BEHIND) {
+        return false;
+    }
+    if (client_now_ms() < q->deadline_ms) {
+        (void)poll(NULL, 0, COPY_POLL_MS);
+        return true;
+    }
+    if (!q->c->json) {
+        (void)fputs(
+            "baton: the nodes are still copying older history; try again "
+            "later to see it\n",
+            stderr);
+    }
+    return false;
+}
+
 /* Unlike for cli_ask(), a compacted history is no failure, nor is a cluster
  * that is too old for jobs. */
 static int fetch(struct why_question *q, ProtobufCMessage *op,
@@ -62,7 +87,9 @@ static int fetch(struct why_question *q, ProtobufCMessage *op,
         take_result(q, m);
     } else if (status == BATON_COMPACTED && fits &&
                want == PB__CLIENT_MESSAGE__RESULT_EVENTS) {
-        why_search_compacted(&q->search, m->events->horizon);
+        if (!awaits_copy(q, m)) {
+            why_search_compacted(&q->search, m->events->horizon);
+        }
     } else if (status == BATON_OK) {
         rc = cli_fail(q->c, BATON_UNSUPPORTED,
                       "the node's answer has an unexpected type");
@@ -106,6 +133,7 @@ static int read_history(struct why_question *q)
     op.group = q->scope.group;
     op.seen = q->head;
     op.timeline = true;
+    q->deadline_ms = client_now_ms() + q->c->timeout_ms;
     why_search_begin(&q->search, q->head);
     while (rc == CLI_DONE && why_search_next(&q->search, &range)) {
         op.from = range.from;

@@ -52,7 +52,7 @@ static void answer_events(struct node *n, const struct history_read *h,
 }
 
 /* Includes the oldest kept revision as a number, so that the client can compare
- * nodes. */
+ * nodes. REASON_BEHIND says that we are still copying older ones. */
 static void refuse_compacted(struct node *n, const struct history_read *h)
 {
     char text[400];
@@ -63,6 +63,9 @@ static void refuse_compacted(struct node *n, const struct history_read *h)
     (void)status_text(BATON_COMPACTED, REASON_NONE, (int64_t)result.horizon,
                       text, sizeof text);
     m.status = PB__STATUS__COMPACTED;
+    if (h->wish == HISTORY_STORY && timeline_copy_goes_on(n)) {
+        m.reason = REASON_BEHIND;
+    }
     m.message = text;
     m.result_case = PB__CLIENT_MESSAGE__RESULT_EVENTS;
     m.events = &result;

@@ -102,6 +102,12 @@ static bool lacks_gap(const struct timeline_copy *c, raft_id member)
     return false;
 }
 
+static bool is_up(struct node *n, raft_id member)
+{
+    const struct catchup *c = node_catchup(n, member);
+    return c != NULL && c->up;
+}
+
 /* Returns the next member after `after`, in a circle, that may have the gap.
  * With `up`, only one that is connected. 0: there is none. */
 static raft_id next_member(struct node *n, raft_id after, bool up)
@@ -116,9 +122,8 @@ static raft_id next_member(struct node *n, raft_id after, bool up)
             if (id == n->options.id || lacks_gap(&n->timeline_copies.own, id)) {
                 continue;
             }
-            const struct catchup *c = node_catchup(n, id);
             /* Unsigned differences wrap around. */
-            if ((!up || (c != NULL && c->up)) &&
+            if ((!up || is_up(n, id)) &&
                 (best == 0 || id - after - 1 < best - after - 1)) {
                 best = id;
             }
@@ -175,6 +180,10 @@ void timeline_copy_tick(struct node *n)
     struct timeline_copy *c = &n->timeline_copies.own;
     if (!is_current(n)) {
         timeline_copy_restart(n);
+    }
+    if (c->waits && !is_up(n, c->peer)) {
+        c->waits = false;
+        c->ask_ms = 0;
     }
     if (c->to == 0 || n->now_ms < c->ask_ms || n->applied < c->to ||
         node_installs(n) || turn_is_leaving(n)) {

@@ -103,6 +103,22 @@ def a_replacement_waits_for_the_copy(lab):
     remembers(new, 'alice')
 
 
+def why_waits_for_the_copy(lab):
+    """The only node that is asked has just installed a snapshot."""
+    cluster = lab.cluster(checkpoint_entries=1024, log_keep_entries=32)
+    fail_over(Relay(cluster), 'alice')
+    away = cluster.followers()[0]
+    others = [node for node in cluster if node is not away]
+    away.kill()
+    lab.baton(cluster, 'bench', 'churn', '--total', 50000, timeout='30s',
+              nodes=others)
+    away.start()
+    until('it has the snapshot', lambda: 'snapshot_installed' in away.said())
+    story = lab.baton(cluster, 'why', 'acme/alice', timeout='30s', nodes=[away])
+    equal('compacted', story['compacted'], False)
+    equal('terms', len(ends_in(story)), 2)
+
+
 def a_node_erases_what_was_forgotten_while_it_was_away(lab):
     cluster = lab.cluster(**FORGETFUL)
     relay = Relay(cluster, ttl_ms=600000)
@@ -193,6 +209,7 @@ def outages_are_told_with_their_times(lab):
 if __name__ == '__main__':
     run([a_story_outlasts_writes_and_every_node,
          a_replacement_waits_for_the_copy,
+         why_waits_for_the_copy,
          a_node_erases_what_was_forgotten_while_it_was_away,
          a_restore_keeps_the_story_and_says_so,
          outages_are_told_with_their_times])
