@@ -10,6 +10,7 @@
 #include "cli/cli_time.h"
 #include "client/calls/calls.h"
 #include "client/names/names.h"
+#include "client/system.h"
 #include "health/why/sentences.h"
 #include "health/why/story.h"
 #include "host/system_clock.h"
