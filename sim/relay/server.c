@@ -132,8 +132,11 @@ static void take_lead(struct server *s, long status, const json_t *answer)
         page_oracle_rights(oracle_of(s), s->author.host);
     }
     /* A relay whose leases end before they arrive is as useless as a dead one.
-     */
-    if (leads_ms > 0 && s->until_ms <= s->process.now_ms) {
+     * Its first answer may be late, because the session has just moved. */
+    const bool is_late = leads_ms > 0 && s->until_ms <= s->process.now_ms;
+    s->late_n = is_late ? s->late_n + 1 : 0;
+    if (s->late_n == 2) {
+        s->late_n = 0;
         relay_route_retry(&s->lead);
     }
 }

@@ -23,6 +23,7 @@ struct server {
     char session[REQUEST_HANDLE_BYTES]; /* empty: none */
     uint64_t epoch;
     uint64_t until_ms; /* the end of its right to lead */
+    uint32_t late_n;   /* leases in a row that had ended when they arrived */
     struct relay_route data;
     uint32_t note; /* that the request about data is for; 0: none */
     struct library libraries[SIM_LIBRARIES_MAX];
