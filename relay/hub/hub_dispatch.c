@@ -106,7 +106,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     out->tab = t->name;
     out->parent = t->device->parent;
     out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
-    out->transport = (Pb__Transport)(t->conn != NULL ? t->conn->transport : 0);
+    out->transport = (Pb__Transport)t->transport;
     out->secret = t->secret;
     out->long_right_ms = t->right.long_ms;
     out->observer = t->capabilities.observer;

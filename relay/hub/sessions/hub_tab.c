@@ -228,6 +228,7 @@ static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
                       uint32_t number)
 {
     t->conn = c;
+    t->transport = c->transport;
     t->conn_next = c->tabs;
     c->tabs = t;
     c->tabs_n++;

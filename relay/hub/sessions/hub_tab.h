@@ -145,6 +145,7 @@ struct tab {
     /* The tab gets the message that is being delivered (messages/). */
     bool is_receiver : 1;
     uint8_t end_reason; /* a Pb__EndReason: why the tab is parked or has left */
+    uint8_t transport;  /* a Pb__Transport: that of its last connection */
     uint64_t parked_ms; /* when the tab lost its connection */
     /* Not NULL if the tab contends for a slot (hub_slot.h). `device` is then
      * the slot, and not the connection's device. Owned. */
