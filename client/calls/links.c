@@ -170,7 +170,8 @@ void links_unanswered(struct baton *b, uint32_t at, uint64_t sent_ms,
     const uint64_t patience_ms = route_passes_on(&b->route, at)
                                      ? 3 * CALL_ATTEMPT_MS
                                      : links_patience_ms(b, 4, CALL_ATTEMPT_MS);
-    if (heard_ms >= sent_ms) {
+    /* What arrived in the request's own millisecond may have preceded it. */
+    if (heard_ms > sent_ms) {
         route_no_leader(&b->route, at);
         return;
     }

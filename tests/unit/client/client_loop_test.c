@@ -246,6 +246,20 @@ static void unanswered_is_unknown(void **state)
     assert_int_equal(e.status, BATON_NO_QUORUM);
 }
 
+/* Dates the first node's last answer to the millisecond in which the open call
+ * was sent, as happens on a fast machine. */
+static void answer_and_request_coincide(void)
+{
+    (void)pthread_mutex_lock(&client->lock);
+    const struct list_node *first = list_first(&client->calls.all);
+    const struct call *c =
+        first == NULL ? NULL : LIST_OWNER(first, struct call, in_all);
+    if (c != NULL && c->state.in_flight && c->state.endpoint == 0) {
+        client->links[0].heard_ms = c->state.sent_ms;
+    }
+    (void)pthread_mutex_unlock(&client->lock);
+}
+
 /* The node answered the first request, and then nothing more. */
 static void an_old_answer_keeps_no_link(void **state)
 {
@@ -255,6 +269,11 @@ static void an_old_answer_keeps_no_link(void **state)
     for (uint64_t tag = 1; tag <= 2; tag++) {
         const struct baton_call call = {.tag = tag};
         assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
+        if (tag == 2) {
+            AWAIT(fake_count(&fakes[0], PB__CLIENT_REQUEST__OP_GET_LEADER) ==
+                  2);
+            answer_and_request_coincide();
+        }
         (void)fakes_await(BATON_DONE, tag);
         fakes[0].silent = true;
         (void)pthread_mutex_lock(&client->lock);
