@@ -175,6 +175,7 @@ void turn_begin(struct node *n, uint64_t now_ms, uint64_t wall_ms)
     n->turn.has_input = false;
     memset(n->turn.clients, 0, sizeof n->turn.clients);
     n->counters.turns++;
+    node_outage_tick(n);
 }
 
 void turn_clock(struct node *n, uint64_t now_ms)
@@ -182,6 +183,7 @@ void turn_clock(struct node *n, uint64_t now_ms)
     ASSERT(now_ms >= n->now_ms);
     n->wall_ms += now_ms - n->now_ms;
     n->now_ms = now_ms;
+    node_outage_tick(n);
 }
 
 static void peer_up(struct node *n, raft_id node, bool up)
@@ -390,7 +392,6 @@ static void tick(struct node *n)
     node_advice_tick(n);
     end_promise(n);
     node_duties(n);
-    node_outage_tick(n);
     node_members_tick(n);
     node_prefer_tick(n);
     node_backup_tick(n);

@@ -61,34 +61,38 @@ void node_outage_heard(struct node *n, raft_id from, const Pb__PeerFrame *frame)
 
 /* --- what the log shows --------------------------------------------------- */
 
-static enum outage_evidence evidence_of(const Pb__Command *command)
+static bool is_record(const Pb__Command *command)
 {
-    if (command == NULL || command->op_case == PB__COMMAND__OP_TERM_START) {
-        return EVIDENCE_NONE; /* even a leader that commits nothing has these */
-    }
     return command->op_case == PB__COMMAND__OP_RECORD_ACTION &&
-                   command->record_action->outage_from_ms != 0
-               ? EVIDENCE_RECORD
-               : EVIDENCE_WORK;
+           command->record_action->outage_from_ms != 0;
 }
 
-/* The registry has the time of the previous entry, or of its checkpoint. Work
- * since our start doesn't count: its leader would have told us, unless it still
- * owed a record. */
+/* A term that begins after a gap may owe a record, and its leader accepts
+ * commands before it can decide that. It has decided by its first Touched. */
 void node_outage_entry(struct node *n, const Pb__Command *command)
 {
     struct outage_watch *o = &n->outage;
-    const uint64_t wall_ms = registry_wall_ms(n->registry);
-    const bool is_before_start =
-        wall_ms + (n->now_ms - n->started_ms) < n->wall_ms;
-    if (o->last == EVIDENCE_RECORD ||
-        (o->last == EVIDENCE_WORK && is_before_start)) {
-        o->logged_wall_ms = wall_ms;
+    if (!o->ignores_last) {
+        /* The time of the previous entry, or of the checkpoint. */
+        o->logged_wall_ms = registry_wall_ms(n->registry);
     }
-    o->last = evidence_of(command);
-    if (o->last == EVIDENCE_RECORD) {
+    o->ignores_last = true;
+    if (command == NULL) {
+        return;
+    }
+    if (command->op_case == PB__COMMAND__OP_TERM_START) {
+        o->may_owe =
+            o->logged_wall_ms != 0 &&
+            command->term_start->wall_ms > o->logged_wall_ms + outage_ms(n);
+        return; /* even a leader that commits nothing has this entry */
+    }
+    if (is_record(command)) {
         o->recorded_ms = n->now_ms;
     }
+    if (is_record(command) || command->op_case == PB__COMMAND__OP_TOUCHED) {
+        o->may_owe = false;
+    }
+    o->ignores_last = o->may_owe;
 }
 
 /* Returns the wall time at which the cluster last worked; 0: unknown. The log
@@ -154,7 +158,10 @@ void node_outage_tick(struct node *n)
     const uint64_t contact_ms = raft_last_contact_ms(n->raft);
     if (o->record.term != raft_term_now(n->raft)) {
         const uint64_t from_wall_ms = worked_wall_ms(n);
-        const uint64_t silent_ms = n->now_ms - contact_ms;
+        /* Without a quorum, the outage isn't over. Time in which we stood
+         * still says nothing about the quorum. */
+        const uint64_t silent_ms =
+            n->last_turn_ms - min_u64(contact_ms, n->last_turn_ms);
         if (from_wall_ms != 0 &&
             from_wall_ms + outage_ms(n) + silent_ms < n->wall_ms &&
             is_wanted(n)) {

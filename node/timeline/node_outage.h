@@ -10,9 +10,9 @@
  *     long enough to be an outage, the leader first commits the record.
  *   - Followers copy it from their leader's frames, and pass it on with their
  *     votes. A new leader thus learns it from a majority.
- *   - A node that has restarted can fall back on the time of the last entry.
- *     An idle cluster writes an entry only every 15 s, so the record says how
- *     long the outage lasted at most.
+ *   - A node that has restarted can fall back on the time of the last entry
+ *     whose leader owed no record. An idle cluster writes an entry only every
+ *     15 s, so the record says how long the outage lasted at most.
  *
  * Frames contain the time as an age, because the nodes' clocks differ. A frame
  * may have waited in a queue, so the age doesn't count from its arrival.
@@ -26,13 +26,6 @@
 #include "node/node.h"
 #include "proto/codec.h"
 
-/* What an entry shows about the time at which it was proposed. */
-enum outage_evidence {
-    EVIDENCE_WORK = 0, /* the cluster probably worked */
-    EVIDENCE_RECORD,   /* the log has all earlier outages */
-    EVIDENCE_NONE,
-};
-
 struct outage_watch {
     bool knows; /* `worked_ms` is valid */
     /* By our clock. It is negative if the machine has booted since then. */
@@ -41,8 +34,9 @@ struct outage_watch {
 
     /* The time of the last entry which shows that the cluster worked. */
     uint64_t logged_wall_ms;
-    enum outage_evidence last; /* of the last applied entry */
-    uint64_t recorded_ms;      /* when we last applied a record; 0: never */
+    bool ignores_last;    /* the last applied entry doesn't show that */
+    bool may_owe;         /* its leader may still have owed a record */
+    uint64_t recorded_ms; /* when we last applied a record; 0: never */
 };
 
 /* Call these two for each frame to or from a peer. */
@@ -51,6 +45,8 @@ void node_outage_heard(struct node *n, raft_id from,
                        const Pb__PeerFrame *frame);
 /* Call it before an entry is applied. `command` is NULL if it has none. */
 void node_outage_entry(struct node *n, const Pb__Command *command);
+/* Call it whenever the clock advances, before any input. After a pause, the
+ * record then precedes the commands that have waited. */
 void node_outage_tick(struct node *n);
 /* Call it when the node is told to stop. */
 void node_outage_stop(struct node *n);
