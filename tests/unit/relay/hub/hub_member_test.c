@@ -298,6 +298,24 @@ static void a_late_answer_isnt_for_the_next_membership(void **state)
     assert_string_equal(s->heard, "1:4206 ");
 }
 
+static void an_unanswered_join_ends_and_can_be_repeated(void **state)
+{
+    struct scene *s = *state;
+    kit_answer_pings(&s->kit, true);
+    s->withholds = true;
+    join(s, 1, "a");
+    kit_wait(&s->kit, 9000);
+    assert_string_equal(s->heard, "");
+    kit_wait(&s->kit, 2000);
+    assert_string_equal(s->heard, "1:4003 ");
+    assert_int_equal(hub_count(s->kit.hub).memberships, 0);
+    s->withholds = false;
+    join(s, 2, "a");
+    say(s, 2, "in", PB__URGENCY__URGENCY_NORMAL);
+    kit_wait(&s->kit, 50);
+    assert_string_equal(s->heard, "1:4003 in ");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -310,6 +328,7 @@ int main(void)
         TEST(nothing_is_read_before_a_changed_admission),
         TEST(an_outage_ends_with_the_admission),
         TEST(a_late_answer_isnt_for_the_next_membership),
+        TEST(an_unanswered_join_ends_and_can_be_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
