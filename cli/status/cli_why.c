@@ -29,6 +29,7 @@ struct why_question {
     uint64_t head;
     uint64_t cursor;      /* of the next page of sessions */
     uint64_t deadline_ms; /* of the wait for nodes that copy the history */
+    bool is_copying;      /* that wait ended before the copy did */
 };
 
 /* --- reading -------------------------------------------------------------- */
@@ -52,8 +53,7 @@ static void take_result(struct why_question *q, const Pb__ClientMessage *m)
 
 /* Just after a rolling reboot, all nodes may still be copying a part of the
  * history. Returns true if the same range should be requested again. */
-static bool awaits_copy(const struct why_question *q,
-                        const Pb__ClientMessage *m)
+static bool awaits_copy(struct why_question *q, const Pb__ClientMessage *m)
 {
     if (m->reason != REASON_BEHIND) {
         return false;
@@ -62,12 +62,7 @@ static bool awaits_copy(const struct why_question *q,
         (void)poll(NULL, 0, COPY_POLL_MS);
         return true;
     }
-    if (!q->c->json) {
-        (void)fputs(
-            "baton: the nodes are still copying older history; try again "
-            "later to see it\n",
-            stderr);
-    }
+    q->is_copying = true;
     return false;
 }
 
@@ -304,19 +299,35 @@ static void name_lost_history(const struct why_question *q,
     }
 }
 
+/* Says why the story only begins at `from`. */
+static void explain_gap(const struct why_question *q, const char *from,
+                        char *out, size_t out_bytes)
+{
+    if (q->search.extent != WHY_COMPACTED) {
+        (void)snprintf(out, out_bytes,
+                       "There are too many changes, so those before %s are "
+                       "left out: use --at with an earlier time.",
+                       from);
+    } else if (q->is_copying) {
+        (void)snprintf(out, out_bytes,
+                       "The nodes are still copying the history before %s: try "
+                       "again later to see it.",
+                       from);
+    } else {
+        (void)snprintf(out, out_bytes,
+                       "The history before %s was compacted (events-keep, "
+                       "events-keep-hours).",
+                       from);
+    }
+}
+
 static int print_story(const struct why_question *q, const struct story *story)
 {
     char gap[200] = "";
     const struct time_text from = cli_time_local(story->from_ms, TIME_FULL);
     const bool compacted = q->search.extent == WHY_COMPACTED;
     if (q->search.extent != WHY_COMPLETE) {
-        (void)snprintf(gap, sizeof gap,
-                       compacted
-                           ? "The history before %s was compacted "
-                             "(events-keep, events-keep-hours)."
-                           : "There are too many changes, so those before %s "
-                             "are left out: use --at with an earlier time.",
-                       from.text);
+        explain_gap(q, from.text, gap, sizeof gap);
     }
     if (moment_of(q).to < story->from_ms) {
         return cli_fail(q->c, compacted ? BATON_COMPACTED : BATON_LIMIT, gap);

@@ -137,7 +137,7 @@ function draw(story, pixels) {
   const from = () => when(story.from_ms, story.to_ms);
   return [
     story.compacted &&
-      h("p.dim", "The history before ", from(), " was compacted."),
+      h("p.dim", "This node has no history before ", from(), "."),
     story.truncated &&
       h(
         "p.dim",

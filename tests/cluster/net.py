@@ -18,6 +18,7 @@ import wire
 from tcp_proxy import Connection, TcpProxy
 
 CLIENTS = 0   # all of them: the number of a node that a client's Hello has
+CHECKSUM_BYTES = 8
 
 
 class Link(Connection):
@@ -31,13 +32,32 @@ class Link(Connection):
         # (due, bytes) that are still under way
         self.travelling = {up: collections.deque() for up in self.waiting}
         self.locks = {up: threading.Lock() for up in self.waiting}
+        self.partial = b''  # an incomplete frame of the dialling node
+        self.checksum_n = 0  # bytes behind its next frame; the Hello has none
 
     def on_data(self, data, up):
+        if up and self.net.lost_types is not None:
+            data = self.without_lost_frames(data)
         self.travelling[up].append((
             time.monotonic() + self.net.delays.get(self.target, 0), data))
         self.deliver(up)
         if self.travelling[up] or any(self.waiting.values()):
             self.net.changed.set()
+
+    def without_lost_frames(self, data):
+        """Returns the frames that `data` completes, except the lost ones."""
+        rest, kept = self.partial + data, b''
+        while len(rest) >= 4:
+            body_end = 4 + struct.unpack_from('>I', rest)[0]
+            end = body_end + self.checksum_n
+            if len(rest) < end:
+                break
+            frame = wire.decode('PeerFrame', rest[4:body_end])
+            if frame.type not in self.net.lost_types:
+                kept += rest[:end]
+            rest, self.checksum_n = rest[end:], CHECKSUM_BYTES
+        self.partial = rest
+        return kept
 
     def deliver(self, up):
         """Forwards what has arrived. Returns when more is due, or None."""
@@ -75,11 +95,13 @@ class Link(Connection):
 class Net:
     """Proxies for the peer ports, or the client ports, of all nodes of a
     cluster that hasn't started yet. `delays`: {node: seconds} for each
-    direction of the streams to that node."""
+    direction of the streams to that node. `lost_types`: the set of peer frame
+    types to drop, which the test may change."""
 
-    def __init__(self, cluster, port='peer', delays=None):
+    def __init__(self, cluster, port='peer', delays=None, lost_types=None):
         self.source = CLIENTS if port == 'client' or delays else None
         self.delays = delays or {}
+        self.lost_types = lost_types
         self.cuts = set()
         self.changed = threading.Event()
         self.stopping = False

@@ -8,6 +8,7 @@ import time
 
 from lab import Relay, equal, path_of, run, until
 from members import add, newcomer
+from net import Net
 from offline import generation_in, recover, restore, says
 
 # The history has 500 entries, and a node that misses 100 needs a snapshot.
@@ -15,6 +16,7 @@ FORGETFUL = {'events_keep': 500, 'checkpoint_entries': 32,
              'log_keep_entries': 32}
 # The log's times follow the Raft leader's clock this closely (session/wall.c).
 WALL_SLACK_MS = 100
+PEER_TIMELINE = 25  # node/node_state.h
 
 
 def fail_over(relay, user):
@@ -119,6 +121,24 @@ def why_waits_for_the_copy(lab):
     equal('terms', len(ends_in(story)), 2)
 
 
+def why_says_that_the_copy_is_unfinished(lab):
+    """The node's requests for the missing history get no answer."""
+    cluster = lab.cluster(start=False, **FORGETFUL)
+    net = Net(cluster, lost_types={PEER_TIMELINE})
+    cluster.start()
+    relay = Relay(cluster, ttl_ms=600000)
+    away = cluster.followers()[0]
+    reboot(cluster, away, lambda: (fail_over(relay, 'alice'), write(relay, 200),
+                                   relay.open('acme/bob/laptop', 'app')))
+    for user, code in (('alice', 2), ('bob', 0)):
+        told = ''.join(lab.plain(cluster, 'why', 'acme/' + user, code=code,
+                                 nodes=[away], timeout='1s'))
+        says(told, 'still copying the history before')
+        assert 'compacted' not in told, told
+    net.lost_types.clear()
+    remembers(away, 'alice')
+
+
 def a_node_erases_what_was_forgotten_while_it_was_away(lab):
     cluster = lab.cluster(**FORGETFUL)
     relay = Relay(cluster, ttl_ms=600000)
@@ -210,6 +230,7 @@ if __name__ == '__main__':
     run([a_story_outlasts_writes_and_every_node,
          a_replacement_waits_for_the_copy,
          why_waits_for_the_copy,
+         why_says_that_the_copy_is_unfinished,
          a_node_erases_what_was_forgotten_while_it_was_away,
          a_restore_keeps_the_story_and_says_so,
          outages_are_told_with_their_times])
