@@ -20,6 +20,7 @@ import os
 import re
 
 import accelerators
+import compiler
 import llhttp
 import portable
 import warned
@@ -53,23 +54,23 @@ VARIANTS = {
         'link': '-fsanitize=thread'},
     # libFuzzer needs clang. Only ./dev fuzz builds this variant.
     'fuzz': {
-        'CC': 'clang',
+        'CC': compiler.CLANG,
         'cc': '-O1 -g -fno-omit-frame-pointer -fno-sanitize-recover=all '
               '-fsanitize=fuzzer-no-link ' + SANITIZE,
         'link': '-fsanitize=fuzzer ' + SANITIZE},
     # For ./dev coverage. The tests kill most servers, so the counters live in a
     # mapped file that all processes of a program share. Only clang can do that.
     'coverage': {
-        'CC': 'clang',
+        'CC': compiler.CLANG,
         'cc': '-O1 -fprofile-instr-generate -fcoverage-mapping '
               '-fprofile-update=atomic -mllvm -runtime-counter-relocation',
         'link': '-fprofile-instr-generate'},
 }
 # Other compilers and optimization levels, in which a seed must give the same
 # result (tests/sim/builds_test.py). They contain only the simulator.
-for name in ('gcc-O0', 'clang-O0', 'clang-O2'):
-    VARIANTS[name] = {'CC': name[:-len('-O0')], 'cc': name[-len('-O0'):],
-                      'link': ''}
+VARIANTS['gcc-O0'] = {'CC': 'gcc', 'cc': '-O0', 'link': ''}
+for level in ('-O0', '-O2'):
+    VARIANTS['clang' + level] = {'CC': compiler.CLANG, 'cc': level, 'link': ''}
 # For a first ./dev up: without optimization, it compiles several times faster.
 VARIANTS['quick'] = {'CC': os.environ.get('CC', 'gcc'), 'cc': '-O0', 'link': ''}
 
@@ -108,6 +109,7 @@ if options.UnknownVariables():
 base.Tool('compilation_db', COMPILATIONDB_COMSTR='  INDEX   $TARGET')
 base.Decider('content-timestamp')
 base.SConsignFile('build/sconsign')
+compiler.require(base)
 llhttp.set_up(base)
 
 # The release once more for each machine, with the headers of its root.
@@ -150,7 +152,7 @@ for variant, flags in VARIANTS.items():
     optimized = flags is VARIANTS['release']
     # Only for gcc: clang's warnings of the same names differ.
     env['CCFLAGS'] = (
-        Split('-std=c11 -D_GNU_SOURCE') + Split(flags['cc'])
+        compiler.language_flags(env) + Split(flags['cc'])
         + (branch_flags(env) if optimized else [])
         + (Split(WARNINGS) if 'CC' not in flags else ['-w'])
         + Split(os.environ.get('CFLAGS', '')))

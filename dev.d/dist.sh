@@ -232,7 +232,7 @@ dist() {
         ((native)) || need_qemu
         # For the plain Debians. Their own npm would bring 400 packages.
         [[ -d $PORTABLE/node ]] || npm install --prefix "$PORTABLE/node" \
-            --no-audit --no-fund --loglevel=error "node@$NODE_INSTALLED" npm@10
+            --no-audit --no-fund --loglevel=error "node@$NODE_VERSION" npm@10
     fi
     as_root dist "$@" --test-built
     copy_debian trixie "$DEB_ROOT"

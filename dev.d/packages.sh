@@ -5,8 +5,8 @@
 # If something can't be installed, the verb ends with a message that has the
 # command to run.
 
-# Debian 12 has version 18.
-readonly NODE_OLDEST=20 NODE_INSTALLED=22
+# Debian 12 has version 18, and Debian 13 has 20.
+readonly NODE_VERSION=26
 readonly NODE_FOLDER=build/node
 
 # Prints the given packages that aren't installed, one a line.
@@ -228,7 +228,7 @@ need_valkey() {
 node_is_recent() {
     local version
     command -v npm >/dev/null && version=$(node --version 2>/dev/null) &&
-        [[ $version =~ ^v([0-9]+)\. ]] && ((BASH_REMATCH[1] >= NODE_OLDEST))
+        [[ $version =~ ^v([0-9]+)\. ]] && ((BASH_REMATCH[1] >= NODE_VERSION))
 }
 
 # need_node [PACKAGE...]: installs these packages, too. Afterwards `node` is
@@ -244,17 +244,16 @@ need_node() {
     export PATH=$own:$path
     ! node_is_recent || return 0
     local install=(npm install --prefix "$NODE_FOLDER" --no-save
-        --no-package-lock "node@$NODE_INSTALLED")
-    say "dev: Node.js $NODE_OLDEST or later is needed, this machine has" \
-        "$(PATH=$path node --version): installing $NODE_INSTALLED into" \
-        "$NODE_FOLDER/"
+        --no-package-lock "node@$NODE_VERSION")
+    say "dev: Node.js $NODE_VERSION or later is needed, this machine has" \
+        "$(PATH=$path node --version): installing it into $NODE_FOLDER/"
     rm -rf "$NODE_FOLDER"
     mkdir -p "$NODE_FOLDER"
     PATH=$path "${install[@]}" --no-audit --no-fund --loglevel=error ||
         fail "npm could not install it, as it says above. When npm reaches" \
             "its registry, run: ${install[*]}"
     node_is_recent || fail "$own/node does not run here; install a Node.js" \
-        "of $NODE_OLDEST or later yourself, in a folder that PATH names"
+        "of $NODE_VERSION or later yourself, in a folder that PATH names"
 }
 
 # need_browser chromium|firefox|webkit|all

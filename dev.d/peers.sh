@@ -49,7 +49,7 @@ need_newest_valkey() {
 
 need_zookeeper() {
     need_packages default-jre-headless libzookeeper-java libzookeeper-mt-dev
-    gcc -std=c11 -D_GNU_SOURCE -DTHREADED -O2 -Wall -Wextra -Werror \
+    gcc -std=c23 -D_GNU_SOURCE -DTHREADED -O2 -Wall -Wextra -Werror \
         -o "$PEERS/zookeeper_load" tests/bench/peers/zookeeper_load.c \
         -lzookeeper_mt -lpthread
 }

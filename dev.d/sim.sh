@@ -20,7 +20,7 @@ run_soak() {
 }
 
 run_builds() {
-    need_packages clang
+    need_packages "$CLANG"
     build bin build/gcc-O0/sim/baton-sim build/clang-O0/sim/baton-sim \
         build/clang-O2/sim/baton-sim
     exec python3 tests/sim/builds_test.py --all

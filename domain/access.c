@@ -9,7 +9,7 @@
 /* In the order of their bits. */
 static const char verb_names[][9] = {"read", "register", "lead",  "write",
                                      "pass", "policy",   "admin", "snapshot"};
-_Static_assert((1u << countof(verb_names)) - 1 == VERBS_ALL, "each has a name");
+static_assert((1u << countof(verb_names)) - 1 == VERBS_ALL, "each has a name");
 
 bool access_is_name(const char *name)
 {

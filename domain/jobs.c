@@ -10,7 +10,7 @@
 #define ENTRY_ATTEMPT  UINT64_C(0x7f)
 #define ENTRY_FINISHED UINT64_C(0x80)
 #define ENTRY_DIGEST   (~UINT64_C(0xff))
-_Static_assert(JOBS_ATTEMPTS_MAX <= ENTRY_ATTEMPT, "an attempt fits an entry");
+static_assert(JOBS_ATTEMPTS_MAX <= ENTRY_ATTEMPT, "an attempt fits an entry");
 
 /* A clock that is further ahead would use up periods before their time. */
 #define AHEAD_MAX_MS (PERIOD_HOUR_MS / 6)

@@ -2,8 +2,6 @@
 #ifndef DOMAIN_RETRY_H
 #define DOMAIN_RETRY_H
 
-#include <stdbool.h>
-
 #include "domain/status.h"
 
 /* True if the status means "try again", not "no". */

@@ -5,7 +5,7 @@
 #define HEAD       "{\"device\":"
 #define HEAD_BYTES (sizeof HEAD - 1)
 
-_Static_assert(HEAD_BYTES + 1 == ROLE_STATE_ENVELOPE_BYTES, "and a brace");
+static_assert(HEAD_BYTES + 1 == ROLE_STATE_ENVELOPE_BYTES, "and a brace");
 
 struct bytes role_state_wrap(struct bytes json, uint8_t *out)
 {

@@ -7,8 +7,8 @@
 /* Status exists twice: in C for programs without protobuf, and in the
  * .proto. */
 #define SAME(name)                                                             \
-    _Static_assert((int)BATON_##name == (int)PB__STATUS__##name,               \
-                   "status.h and types.proto disagree on " #name)
+    static_assert((int)BATON_##name == (int)PB__STATUS__##name,                \
+                  "status.h and types.proto disagree on " #name)
 SAME(OK);
 SAME(NOT_LEADER);
 SAME(NO_QUORUM);
@@ -92,7 +92,7 @@ static const struct status_message by_status[] = {
     {BATON_UNAVAILABLE, REASON_NONE,
      "This node is starting, stopping or quarantined: ask another one."},
 };
-_Static_assert(countof(by_status) == STATUS_END, "a status has no sentence");
+static_assert(countof(by_status) == STATUS_END, "a status has no sentence");
 
 /* A reason's first row also applies to statuses that have no row of their
  * own. */

@@ -58,8 +58,8 @@ static ALWAYS_INLINE struct space encode_varint(struct space s, uint64_t value)
 
 static ALWAYS_INLINE struct space encode_fixed(struct space s, uint64_t value)
 {
-    _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
-                   "memory has the byte order of the wire");
+    static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+                  "memory has the byte order of the wire");
     if ((size_t)(s.end - s.at) < sizeof value) {
         return NO_SPACE;
     }

@@ -5,8 +5,8 @@
 #include "domain/capability.h"
 #include "util/text/utf8.h"
 
-_Static_assert(CAP_END == PB__CAPABILITY_KEY__IDLE_GROUP + 1,
-               "a capability for each key");
+static_assert(CAP_END == PB__CAPABILITY_KEY__IDLE_GROUP + 1,
+              "a capability for each key");
 
 bool check_name(const char *name)
 {

@@ -83,9 +83,9 @@ void policy_default(struct policy *out)
 bool policy_is_default(const struct policy *policy)
 {
     struct policy none;
-    _Static_assert(offsetof(struct policy, reserved) + sizeof none.reserved ==
-                       offsetof(struct policy, min_tenure_ms),
-                   "padding would be compared, too");
+    static_assert(offsetof(struct policy, reserved) + sizeof none.reserved ==
+                      offsetof(struct policy, min_tenure_ms),
+                  "padding would be compared, too");
     policy_default(&none);
     return memcmp(policy, &none, sizeof none) == 0;
 }

@@ -99,7 +99,6 @@ def enum(tag: str, prefix: str, names: Iterable[str]) -> str:
 
 def header(api: Api) -> Iterator[str]:
     yield '#ifndef BATON_V1_OPENAPI_H\n#define BATON_V1_OPENAPI_H'
-    yield '#include <stdbool.h>'
     yield enum('request_path', 'PATH',
                ['none', *(route.name for route in api.routes), 'end'])
     yield enum('request_op', 'OP', (op.name for op in api.operations))

@@ -354,8 +354,8 @@ static bool next_event(struct store *s, struct store_event *out)
         out->type = STORE_FAILED;
         out->failure = s->failure;
         out->took_us = s->failure_took_us;
-        _Static_assert(sizeof(out->error) == sizeof(s->error),
-                       "the sentence fits");
+        static_assert(sizeof(out->error) == sizeof(s->error),
+                      "the sentence fits");
         memcpy(out->error, s->error, sizeof(out->error));
         return true;
     }

@@ -564,8 +564,7 @@ bool store_map_shed(struct store *s);
 /* --- store_disk.c: the reserve file and the failure messages. */
 /* Ends the process with a sentence, when not even a failure can be reported.
  * The journal has all that is acknowledged. */
-void store_exit(const struct store *s, const char *why)
-    __attribute__((noreturn));
+[[noreturn]] void store_exit(const struct store *s, const char *why);
 int store_reserve_make(struct store *s);
 void store_reserve_free(struct store *s);
 uint64_t store_free_bytes(const struct store *s);

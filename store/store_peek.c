@@ -15,7 +15,7 @@
 
 #define READ_S_MAX 10u /* damaged pages may form a circle */
 
-static _Noreturn void tell_label(struct store *s, int to)
+[[noreturn]] static void tell_label(struct store *s, int to)
 {
     const unsigned flags = MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS;
     struct cipher_label label;

@@ -63,7 +63,7 @@ void store_extent_encode(const struct timeline_extent *e,
 {
     const uint64_t words[] = {e->from, e->gap_from, e->gap_to, e->from_ms,
                               e->gap_ms};
-    _Static_assert(sizeof words == STORE_EXTENT_BYTES, "all words fit");
+    static_assert(sizeof words == STORE_EXTENT_BYTES, "all words fit");
     for (size_t i = 0; i < countof(words); i++) {
         store_pack_u64(out + 8 * i, words[i]);
     }

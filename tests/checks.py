@@ -16,6 +16,7 @@ from tidy import catalog
 import version  # of site_scons/, which tidy puts into the path
 
 ROOT = catalog.ROOT
+CLANG_TIDY = 'clang-tidy-22'
 # Has a file for each result without findings.
 CACHE = os.path.join(catalog.CACHE, 'clang-tidy')
 CACHE_DAYS = 30
@@ -130,7 +131,7 @@ def tidy_one(entry, settings, analyze):
         os.utime(stamp)
         return ''
     made = subprocess.run(
-        ['clang-tidy', '--quiet', '-p', ROOT, *options, entry['file']],
+        [CLANG_TIDY, '--quiet', '-p', ROOT, *options, entry['file']],
         cwd=ROOT, capture_output=True, text=True, check=False)
     if made.returncode == 0:
         with open(stamp, 'w', encoding='utf-8') as file:
@@ -178,7 +179,7 @@ def clang_tidy(workers, folder=''):
     for path in ('.clang-tidy', 'tests/.clang-tidy'):
         with open(os.path.join(ROOT, path), 'rb') as file:
             settings += file.read()
-    settings += subprocess.run(['clang-tidy', '--version'], check=True,
+    settings += subprocess.run([CLANG_TIDY, '--version'], check=True,
                                stdout=subprocess.PIPE).stdout
     os.makedirs(CACHE, exist_ok=True)
     forget_old()
@@ -209,7 +210,7 @@ def header_filter() -> str:
                 source.write('#include "%s"\n' % (
                     path if path in ours else os.path.basename(path)))
         said = subprocess.run(
-            ['clang-tidy', '--quiet', '--config-file=%s/.clang-tidy' % ROOT,
+            [CLANG_TIDY, '--quiet', '--config-file=%s/.clang-tidy' % ROOT,
              'source/all.c', '--', '-I.']
             + ['-I' + os.path.dirname(path) for path in others],
             cwd=folder, capture_output=True, text=True, check=False).stdout

@@ -52,11 +52,11 @@ def with_lines_after_assertions(lines: dict[Line, bool]) -> dict[Line, bool]:
 def reached_lines(profiles: list[Path]) -> dict[Line, bool]:
     """Returns each line of the product, and whether it ran."""
     merged = BUILD / 'merged.profdata'
-    subprocess.run(['llvm-profdata', 'merge', '--failure-mode=all', '-o',
+    subprocess.run(['llvm-profdata-22', 'merge', '--failure-mode=all', '-o',
                     merged, *profiles], check=True)
     first, *others = sorted((BUILD / 'bin').iterdir())
     exported = subprocess.check_output(
-        ['llvm-cov', 'export', '--format=lcov', '--skip-functions',
+        ['llvm-cov-22', 'export', '--format=lcov', '--skip-functions',
          '--instr-profile', str(merged), str(first),
          *('--object=%s' % program for program in others)], cwd=ROOT, text=True)
     lines, path = {}, ''

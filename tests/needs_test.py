@@ -21,7 +21,7 @@ ALL_PACKAGES = '''shift 3; for name; do echo "<$name installed>"; done'''
 NPM = '''
 if [ "$1" = install ]; then
     mkdir -p "$3/node_modules/.bin"
-    printf '#!/bin/sh\\necho v22.1.0\\n' >"$3/node_modules/.bin/node"
+    printf '#!/bin/sh\\necho v26.1.0\\n' >"$3/node_modules/.bin/node"
     chmod +x "$3/node_modules/.bin/node"
 fi
 echo "npm $*"'''
@@ -118,12 +118,12 @@ def without_apt(folder):
 def old_node(folder):
     """A recent Node.js is installed into the build folder and used from
     then on."""
-    stubs = {'dpkg-query': ALL_PACKAGES, 'node': 'echo v18.20.4',
+    stubs = {'dpkg-query': ALL_PACKAGES, 'node': 'echo v24.11.0',
              'npm': NPM}
     os.makedirs(os.path.join(folder, 'web/node_modules'))
     for _ in range(2):
         code, said = dev(folder, stubs, 'web')
-        must(code == 0 and said.splitlines()[-1] == 'v22.1.0', said)
+        must(code == 0 and said.splitlines()[-1] == 'v26.1.0', said)
     must('npm install' not in said, said)
 
 
@@ -131,7 +131,7 @@ def old_node_without_network(folder):
     stubs = {'dpkg-query': ALL_PACKAGES, 'node': 'echo v18.20.4',
              'npm': NO_NETWORK}
     said = refused(folder, stubs, 'npm install --prefix build/node', 'web')
-    must('Node.js 20 or later is needed' in said, said)
+    must('Node.js 26 or later is needed' in said, said)
 
 
 def dist_needs_no_earlier_build(folder: str) -> None:

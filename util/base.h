@@ -6,7 +6,6 @@
 #ifndef UTIL_BASE_H
 #define UTIL_BASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,9 +18,9 @@
 #define ALWAYS_INLINE inline __attribute__((always_inline))
 #define MUST_USE      __attribute__((warn_unused_result))
 
-/* Never returns. Each program that links pure code defines it. */
-void assert_failed(const char *condition, const char *file, int line,
-                   const char *function) __attribute__((noreturn));
+/* Each program that links pure code defines it. */
+[[noreturn]] void assert_failed(const char *condition, const char *file,
+                                int line, const char *function);
 
 /* A view of n bytes. It owns nothing, and a NUL at the end isn't guaranteed. */
 struct bytes {

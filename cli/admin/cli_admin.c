@@ -29,7 +29,7 @@ struct admin_call {
 
 /* --- the socket ----------------------------------------------------------- */
 
-static int unreachable(const struct admin_call *a, const char *why)
+static int cannot_reach(const struct admin_call *a, const char *why)
 {
     char text[PATH_MAX + 512];
     (void)snprintf(text, sizeof text, "%s: %s", a->path, why);
@@ -60,7 +60,7 @@ static int find_socket(struct admin_call *a, const char *place)
         return cli_usage(a->c, "the socket's path is too long");
     }
     if (stat(a->path, &file) != 0 || access(a->path, W_OK) != 0) {
-        return unreachable(
+        return cannot_reach(
             a, errno == EACCES
                    ? "permission denied: run this as the node's user, or as "
                      "root"
@@ -78,7 +78,7 @@ static int take_reply(struct admin_call *a, struct bytes body)
 {
     a->reply = codec_decode_admin_reply(body, &a->arena);
     if (a->reply == NULL) {
-        return unreachable(a, "this isn't the admin socket of a node");
+        return cannot_reach(a, "this isn't the admin socket of a node");
     }
     if (a->reply->status != PB__STATUS__OK &&
         a->reply->status != PB__STATUS__BUSY) {
@@ -93,7 +93,7 @@ static int link_failed(const struct admin_call *a, const struct link *link)
     char why[400];
     (void)snprintf(why, sizeof why, "%.300s; is the node running?",
                    link_why(link));
-    return unreachable(a, why);
+    return cannot_reach(a, why);
 }
 
 static int exchange(struct admin_call *a, struct link_loop *loop)
@@ -121,8 +121,9 @@ static int exchange(struct admin_call *a, struct link_loop *loop)
         }
         link_loop_flush(loop);
     }
-    return unreachable(a, "no answer within --timeout: the process is stopped, "
-                          "or it gets no processor time");
+    return cannot_reach(a,
+                        "no answer within --timeout: the process is stopped, "
+                        "or it gets no processor time");
 }
 
 /* Sends a->request. After CLI_DONE, a->reply has the answer. */
@@ -132,7 +133,7 @@ static int ask(struct admin_call *a)
     const struct link_loop_options options = {.dial_ms = a->c->timeout_ms};
     struct link_loop *loop = link_loop_open(&options, error, sizeof error);
     if (loop == NULL) {
-        return unreachable(a, error);
+        return cannot_reach(a, error);
     }
     a->request.version = PROTOCOL_VERSION;
     const int rc = exchange(a, loop);
@@ -218,7 +219,7 @@ static int admin_status(struct admin_call *a)
     }
     Pb__StatusResult *s = a->reply->status_result;
     if (s == NULL || s->self == NULL) {
-        return unreachable(a, "the answer has no status");
+        return cannot_reach(a, "the answer has no status");
     }
     struct cluster_status cs;
     collect_statuses(a->reply, &cs);

@@ -106,7 +106,7 @@ static int take_grant(const struct cli *c, const char *text,
 
 static int auth_role(struct auth_call *a)
 {
-    _Static_assert(countof(a->allow.values) == ACCESS_GRANTS_MAX, "all fit");
+    static_assert(countof(a->allow.values) == ACCESS_GRANTS_MAX, "all fit");
     char patterns[ACCESS_GRANTS_MAX][NAME_BYTES_MAX + 1];
     Pb__AccessGrant grants[ACCESS_GRANTS_MAX];
     Pb__AccessGrant *list[ACCESS_GRANTS_MAX];

@@ -95,11 +95,9 @@ static void make(struct bench *b, enum bench_kind kind,
                  Pb__ClientRequest *request)
 {
     struct bench_template *t = &b->templates[kind];
-    static const uint8_t correlation[16] = "BBBBBBBBBBBBBBBB";
     request->version = PROTOCOL_VERSION;
     request->id = MARK_ID;
-    request->correlation_id =
-        codec_binary((struct bytes){correlation, sizeof correlation});
+    request->correlation_id = codec_binary(codec_text("BBBBBBBBBBBBBBBB"));
     request->timeout_ms = b->c->timeout_ms;
     t->n = codec_encode(&request->base, t->body, sizeof t->body);
     ASSERT(t->n > 0);

@@ -105,7 +105,7 @@ static bool join(struct dev_links *l, struct dev_link *link, size_t line_n)
     struct dev_end *browser = &link->browser;
     char relay = 0;
     char name[DEV_NAME_BYTES];
-    _Static_assert(DEV_NAME_BYTES == 160, "the width in the format");
+    static_assert(DEV_NAME_BYTES == 160, "the width in the format");
     if (line_n < sizeof line ||
         sscanf(browser->bytes, "GET /r%c/%159[A-Za-z0-9_.-]", &relay, name) !=
             2 ||

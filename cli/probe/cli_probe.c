@@ -47,7 +47,7 @@ static bool set_token(struct probe_plan *plan, struct bytes token, char *error)
 /* On failure, the previous token stays. */
 static bool load_token(struct probe_command *p, char *error)
 {
-    _Static_assert(PROBE_TOKEN_BYTES >= DEV_TOKEN_BYTES, "a signed one fits");
+    static_assert(PROBE_TOKEN_BYTES >= DEV_TOKEN_BYTES, "a signed one fits");
     static const struct file_limit limit = {"a token or a secret", 65536};
     struct probe_plan *plan = &p->plan;
     struct file_text file;

@@ -81,8 +81,8 @@ struct ward {
 
 /* --- the guard ------------------------------------------------------------ */
 
-static _Noreturn void child_exec(const struct ward *w, uint64_t epoch,
-                                 pid_t guard)
+[[noreturn]] static void child_exec(const struct ward *w, uint64_t epoch,
+                                    pid_t guard)
 {
     ASSERT(w->command != NULL && w->command[0] != NULL);
     char text[32];
@@ -361,7 +361,7 @@ static void look_at_clock(struct ward *w)
     (void)timerfd_settime(w->timer_fd, TFD_TIMER_ABSTIME, &at, NULL);
 }
 
-static _Noreturn void guard_run(struct ward *w)
+[[noreturn]] static void guard_run(struct ward *w)
 {
     sigset_t all;
     (void)sigfillset(&all);

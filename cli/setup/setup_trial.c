@@ -125,8 +125,8 @@ static void drop_variables(void)
 }
 
 /* The process has no other threads yet, so the child may call anything. */
-static _Noreturn void become(const struct trial_node *t,
-                             const char *const *words, pid_t parent)
+[[noreturn]] static void become(const struct trial_node *t,
+                                const char *const *words, pid_t parent)
 {
     sigset_t none;
     (void)sigemptyset(&none);

@@ -10,7 +10,7 @@
 #include "client/logic/logic_route.h"
 #include "client/system.h"
 
-_Static_assert(STATUS_ADDRESS_BYTES == ROUTE_ADDRESS_BYTES, "it is copied");
+static_assert(STATUS_ADDRESS_BYTES == ROUTE_ADDRESS_BYTES, "it is copied");
 
 static void ask_node(struct cli *c, uint32_t at, uint64_t tag,
                      uint32_t timeout_ms)

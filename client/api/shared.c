@@ -4,11 +4,11 @@
 
 #include "client/api/order.h"
 
-_Static_assert(BATON_KEY_BYTES_MAX == KEY_BYTES_MAX, "as in the cluster");
-_Static_assert(BATON_VALUE_BYTES_MAX == KEY_VALUE_BYTES_MAX,
-               "as in the cluster");
-_Static_assert(BATON_PAYLOAD_BYTES_MAX == PAYLOAD_BYTES_MAX,
-               "as in the cluster");
+static_assert(BATON_KEY_BYTES_MAX == KEY_BYTES_MAX, "as in the cluster");
+static_assert(BATON_VALUE_BYTES_MAX == KEY_VALUE_BYTES_MAX,
+              "as in the cluster");
+static_assert(BATON_PAYLOAD_BYTES_MAX == PAYLOAD_BYTES_MAX,
+              "as in the cluster");
 
 /* Protobuf-c's strings aren't const, but encoding only reads them. */
 static char *text_of(const char *text)

@@ -3,9 +3,9 @@
 #include "client/calls/calls.h"
 #include "domain/partition.h"
 
-_Static_assert(BATON_PARTITIONS_MAX == PARTITIONS_MAX, "one limit");
-_Static_assert(BATON_WEIGHT_MAX == WORKER_WEIGHT_MAX, "one limit");
-_Static_assert(BATON_PARTITION_NAME_BYTES == PARTITION_NAME_BYTES, "one size");
+static_assert(BATON_PARTITIONS_MAX == PARTITIONS_MAX, "one limit");
+static_assert(BATON_WEIGHT_MAX == WORKER_WEIGHT_MAX, "one limit");
+static_assert(BATON_PARTITION_NAME_BYTES == PARTITION_NAME_BYTES, "one size");
 
 enum baton_status baton_worker_open(struct baton *b,
                                     const struct baton_call *call,

@@ -11,9 +11,9 @@
 
 #define HASH_BYTES 16
 
-_Static_assert(sizeof SLOT_GROUP_PREFIX + 2 * (size_t)HASH_BYTES ==
-                   BATON_SLOT_GROUP_BYTES,
-               "the prefix, the hash in hex, and a NUL");
+static_assert(sizeof SLOT_GROUP_PREFIX + 2 * (size_t)HASH_BYTES ==
+                  BATON_SLOT_GROUP_BYTES,
+              "the prefix, the hash in hex, and a NUL");
 
 static bool is_name(const char *given)
 {

@@ -27,6 +27,6 @@ bool dry_run_refused(const char *name);
 
 /* Warns of secrets that all users can read, and prints the verdict. Ends the
  * process with 0, or after a fault with 2. */
-_Noreturn void dry_run_end(void);
+[[noreturn]] void dry_run_end(void);
 
 #endif

@@ -495,7 +495,7 @@ void node_access_hide(const struct node *n, Pb__StatusResult *status)
 void node_access_describe(struct node *n, uint64_t conn,
                           const Pb__ClientRequest *request)
 {
-    _Static_assert(ARENA_ANSWER_BYTES >= ACCESS_PAGE_BYTES, "a page fits");
+    static_assert(ARENA_ANSWER_BYTES >= ACCESS_PAGE_BYTES, "a page fits");
     Pb__ClientMessage m;
     Pb__AccessResult result;
     const bool lists =
@@ -533,7 +533,7 @@ static ProtobufCBinaryData hash_if(bool wanted, const uint8_t *hash)
 void node_access_found(struct node *n)
 {
     const struct node_first *first = &n->options.first;
-    _Static_assert(sizeof first->admin == TOKEN_HASH_BYTES, "a hash");
+    static_assert(sizeof first->admin == TOKEN_HASH_BYTES, "a hash");
     if (!node_access_is_closed(n) ||
         n->gate.founding.term == raft_term_now(n->raft) ||
         node_command_version(n) < COMMAND_VERSION_TENANTS) {

@@ -225,7 +225,7 @@ bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
 void answer_holder(struct node *n, uint64_t conn, uint64_t id,
                    const struct scope_view *scope)
 {
-    _Static_assert(FRAME_SCRATCH_BYTES >= LOOKUP_ANSWER_BYTES, "it fits");
+    static_assert(FRAME_SCRATCH_BYTES >= LOOKUP_ANSWER_BYTES, "it fits");
     const struct lookup_answer answer = {
         .id = id,
         .revision = n->applied,

@@ -21,7 +21,7 @@
  * connection. The transport never gives such a number: its lower half is the
  * place of a connection, from 1. */
 #define CONN_OF_PEERS 0xFFF00000u
-_Static_assert(NODE_MAX < UINT32_MAX - CONN_OF_PEERS, "each node has one");
+static_assert(NODE_MAX < UINT32_MAX - CONN_OF_PEERS, "each node has one");
 
 raft_id node_of_conn(uint64_t conn)
 {

@@ -102,4 +102,4 @@ const struct settings config_settings = {
     .table = table,
     .table_n = countof(table),
 };
-_Static_assert(countof(table) <= SETTINGS_MAX, "a place for each");
+static_assert(countof(table) <= SETTINGS_MAX, "a place for each");

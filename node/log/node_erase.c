@@ -86,7 +86,7 @@ void node_erase_group(struct node *n, const Pb__Event *event)
 
 static void put_note(struct node *n)
 {
-    _Static_assert(ERASURES_NOTE_BYTES <= FRAME_SCRATCH_BYTES, "it fits");
+    static_assert(ERASURES_NOTE_BYTES <= FRAME_SCRATCH_BYTES, "it fits");
     store_put_erasures(n->store, erasures_note(&n->erasing.list,
                                                n->erasing.checked, n->frame));
     node_batch_urgent(n);

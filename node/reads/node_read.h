@@ -25,7 +25,7 @@
 /* The longest names of a read: namespace, group, no device, a key; each with a
  * NUL. */
 #define READ_TEXT_BYTES (2 * NAME_BYTES_MAX + KEY_BYTES_MAX + 4)
-_Static_assert(KEY_BYTES_MAX >= NAME_BYTES_MAX, "a device fits instead");
+static_assert(KEY_BYTES_MAX >= NAME_BYTES_MAX, "a device fits instead");
 
 enum read_kind {
     READ_LEADER = 1,

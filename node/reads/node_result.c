@@ -250,7 +250,7 @@ static enum baton_status build_usage(struct node *n, const struct read *read,
 static enum baton_status build_jobs(struct node *n, const struct read *read,
                                     struct building *b)
 {
-    _Static_assert(JOBS_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES, "a page fits");
+    static_assert(JOBS_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES, "a page fits");
     if (b->path.namespace_[0] == '\0') {
         b->reason = REASON_NAMESPACE;
         return BATON_INVALID;

@@ -5,8 +5,8 @@
 #include "node/node_state.h"
 #include "session/shared/read.h"
 
-_Static_assert(SHARED_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES / 2,
-               "a page fits, and its JSON");
+static_assert(SHARED_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES / 2,
+              "a page fits, and its JSON");
 
 void node_shared_of(const Pb__GetShared *get, struct read *out)
 {

@@ -479,8 +479,8 @@ static bool check_rest(const struct relay_config *c, char *error)
             complain("listen", why, error));
 }
 
-static _Noreturn void end_dry_run(struct relay *r, enum settings_result read,
-                                  char *error)
+[[noreturn]] static void end_dry_run(struct relay *r, enum settings_result read,
+                                     char *error)
 {
     if (read == SETTINGS_WRONG || !read_files(r, error) ||
         !check_rest(&r->config, error)) {

@@ -133,7 +133,7 @@ static const struct settings settings = {
     .table = table,
     .table_n = countof(table),
 };
-_Static_assert(countof(table) <= SETTINGS_MAX, "a place for each");
+static_assert(countof(table) <= SETTINGS_MAX, "a place for each");
 
 void relay_config_where(const struct relay_config *c, const char *name,
                         char out[SETTINGS_NAMED_BYTES])

@@ -140,8 +140,8 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
 static bool check_token(struct edge *e, struct edge_call *call,
                         const char *token)
 {
-    _Static_assert(HTTP_HEAD_MAX > TOKEN_BYTES_MAX + 4096,
-                   "space for other headers");
+    static_assert(HTTP_HEAD_MAX > TOKEN_BYTES_MAX + 4096,
+                  "space for other headers");
     struct token_refusal why;
     if (token == NULL) {
         return refuse(
@@ -358,7 +358,7 @@ static void take_goodbye(struct edge *e, struct edge_call *call,
 
 void edge_api_event(struct edge *e, const struct http_event *event)
 {
-    _Static_assert(REQUEST_BYTES_MAX == 262144, "as in the sentence");
+    static_assert(REQUEST_BYTES_MAX == 262144, "as in the sentence");
     struct edge_call *call = event->user;
     const bool goodbye = call->path == PATH_NONE;
     if (event->type == HTTP_BODY) {

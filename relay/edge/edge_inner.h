@@ -182,7 +182,7 @@ struct edge {
     struct token_rooms rooms;
     struct edge_counts counts;
     struct bucket buckets[BUCKETS_N];
-    _Alignas(max_align_t) uint8_t arena_memory[1u << 20];
+    alignas(max_align_t) uint8_t arena_memory[1u << 20];
     struct socket *sockets[]; /* see edge_socket_entry() */
 };
 

@@ -185,7 +185,7 @@ static void take_frames(struct edge *e, struct http_link *l, uint64_t from,
 static void take_write(struct edge *e, struct http_link *l,
                        struct link_call *call, struct bytes records)
 {
-    _Static_assert(FRAMES_MAX == 256, "as in the sentence");
+    static_assert(FRAMES_MAX == 256, "as in the sentence");
     const bool open = l->socket != NULL;
     if (!are_records(records) || (open && call->from > l->received)) {
         e->counts.malformed++;
@@ -242,7 +242,7 @@ static void take_body(struct edge *e, struct link_call *call, struct bytes body)
 
 void edge_link_event(struct edge *e, const struct http_event *event)
 {
-    _Static_assert(BODY_BYTES_MAX == 131072, "as in the sentence");
+    static_assert(BODY_BYTES_MAX == 131072, "as in the sentence");
     struct link_call *call = event->user;
     struct http_link *l = call->link;
     if (event->type == HTTP_BODY) {

@@ -22,7 +22,7 @@
  * connection gets this long to send a new token. */
 #define SUSPECT_GRACE_S 10
 
-_Static_assert(CLUSTER_MAP_CLUSTERS_MAX <= 32, "a bit for each uplink");
+static_assert(CLUSTER_MAP_CLUSTERS_MAX <= 32, "a bit for each uplink");
 
 static uint64_t wall_ms(void)
 {

@@ -182,7 +182,7 @@ static bool verify(const struct token_key *key, struct bytes text,
                    struct bytes signature)
 {
     uint8_t own[DER_BYTES_MAX];
-    _Static_assert(sizeof own >= EVP_MAX_MD_SIZE, "it holds an HMAC, too");
+    static_assert(sizeof own >= EVP_MAX_MD_SIZE, "it holds an HMAC, too");
     switch (algorithms[key->alg].type) {
     case TOKEN_TYPE_SECRET:
         /* Compare in constant time; otherwise a sender could guess the

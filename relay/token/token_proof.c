@@ -22,9 +22,9 @@
 #define UNCOMPRESSED     4 /* the first byte of a point with x and y */
 #define JWK_BYTES        (2 * TOKEN_DIGEST_BYTES + 48)
 
-_Static_assert(TOKEN_DIGEST_BYTES ==
-                   TOKEN_CHARACTERS_OF(SHA256_DIGEST_LENGTH) + 1,
-               "a hash in base64url");
+static_assert(TOKEN_DIGEST_BYTES ==
+                  TOKEN_CHARACTERS_OF(SHA256_DIGEST_LENGTH) + 1,
+              "a hash in base64url");
 
 static void hash(struct bytes in, char out[TOKEN_DIGEST_BYTES])
 {

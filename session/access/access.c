@@ -10,8 +10,8 @@
 #include "session/table/find.h"
 #include "session/table/spelling.h"
 
-_Static_assert(DIGEST_BYTES == TOKEN_HASH_BYTES, "tokens are hashed by it");
-_Static_assert(DIGEST_INPUT_MAX >= BEARER_BYTES_MAX, "each token fits");
+static_assert(DIGEST_BYTES == TOKEN_HASH_BYTES, "tokens are hashed by it");
+static_assert(DIGEST_INPUT_MAX >= BEARER_BYTES_MAX, "each token fits");
 
 /* --- credentials ---------------------------------------------------------- */
 

@@ -8,7 +8,7 @@
 #define BLOCK_BYTES 64
 /* The longest input, the end mark and the length, in whole blocks. */
 #define PADDED_BYTES_MAX (5 * BLOCK_BYTES)
-_Static_assert(DIGEST_INPUT_MAX + 1 + 8 <= PADDED_BYTES_MAX, "it fits");
+static_assert(DIGEST_INPUT_MAX + 1 + 8 <= PADDED_BYTES_MAX, "it fits");
 
 static const uint32_t rounds[64] = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1,

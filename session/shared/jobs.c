@@ -12,9 +12,9 @@
 struct value_buffer {
     uint8_t bytes[KEY_BYTES_MAX + NAME_BYTES_MAX + JOBS_RECORD_BYTES_MAX + 1];
 };
-_Static_assert((sizeof(struct value_buffer) + 1024) * PAGE_JOBS_MAX <
-                   JOBS_PAGE_ARENA_BYTES,
-               "a page fits");
+static_assert((sizeof(struct value_buffer) + 1024) * PAGE_JOBS_MAX <
+                  JOBS_PAGE_ARENA_BYTES,
+              "a page fits");
 
 /* Returns 0 if the key is absent. */
 static pool_index find_present(const struct registry *r, pool_index data,

@@ -9,11 +9,11 @@
 #define WIDTH_BITS        3u
 #define WIDTH_FULL        7u /* stands for eight bytes */
 
-_Static_assert(GROUP_DATA_BYTES + CHUNK_DATA_BYTES + sizeof(pool_index) <=
-                   (CELL_BINS - 1) * CELL_BYTES,
-               "the longest record has a bin");
-_Static_assert(KEY_BYTES_MAX + NAME_BYTES_MAX + PAYLOAD_BYTES_MAX < 1u << 17,
-               "fits blob_n");
+static_assert(GROUP_DATA_BYTES + CHUNK_DATA_BYTES + sizeof(pool_index) <=
+                  (CELL_BINS - 1) * CELL_BYTES,
+              "the longest record has a bin");
+static_assert(KEY_BYTES_MAX + NAME_BYTES_MAX + PAYLOAD_BYTES_MAX < 1u << 17,
+              "fits blob_n");
 
 /* --- facts ---------------------------------------------------------------- */
 

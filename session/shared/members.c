@@ -6,9 +6,9 @@
 #include "session/check.h"
 #include "session/shared/tally.h"
 
-_Static_assert(ROOM_USER_BYTES_MAX + 1 + NAME_BYTES_MAX <=
-                   MESSAGE_WRITER_BYTES_MAX,
-               "a sender and a receiver fit");
+static_assert(ROOM_USER_BYTES_MAX + 1 + NAME_BYTES_MAX <=
+                  MESSAGE_WRITER_BYTES_MAX,
+              "a sender and a receiver fit");
 
 struct bytes members_of_message(const Pb__Command *command,
                                 uint8_t buffer[MESSAGE_WRITER_BYTES_MAX])

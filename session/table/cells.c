@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-_Static_assert(sizeof(struct cell_page) == CELL_BYTES, "takes one cell");
+static_assert(sizeof(struct cell_page) == CELL_BYTES, "takes one cell");
 
 static struct cell_page *page_at(const struct cells *c, pool_index page)
 {

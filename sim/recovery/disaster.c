@@ -25,7 +25,7 @@
 #define ARENA_BYTES       ((size_t)8 << 20)
 #define PATIENCE_US       (60 * SIM_S)
 
-_Static_assert(CALLER_ERAS_MAX == DISASTER_ROUNDS_MAX + 1, "one for each era");
+static_assert(CALLER_ERAS_MAX == DISASTER_ROUNDS_MAX + 1, "one for each era");
 
 const char *const disaster_words[SIM_DISASTERS_N] = {"off", "any", "recover",
                                                      "restore", "empty"};

@@ -34,7 +34,7 @@ void page_device_name(const struct sim_world *w, uint32_t page, uint32_t user,
 
 static uint32_t group_of(const struct sim_page *p, uint32_t number)
 {
-    _Static_assert(SIM_ROOMS_MAX == 2, "there is one other room");
+    static_assert(SIM_ROOMS_MAX == 2, "there is one other room");
     return number == OUTER    ? page_owner(p->process.world, p->process.number)
            : number == MEMBER ? p->user
                               : RELAY_ROOM(p->user == RELAY_ROOM(0));

@@ -17,7 +17,7 @@ static const char *const groups[] = {
     "g0",  "g1",  "g2",  "g3",  "g4",  "g5",  "g6",  "g7",  "g8",  "g9",  "g10",
     "g11", "g12", "g13", "g14", "g15", "g16", "g17", "g18", "g19", "g20", "g21",
     "g22", "g23", "g24", "g25", "g26", "g27", "g28", "g29", "g30", "g31"};
-_Static_assert(countof(groups) == SIM_GROUPS_MAX, "each group has a name");
+static_assert(countof(groups) == SIM_GROUPS_MAX, "each group has a name");
 
 static uint32_t spaces_n(void)
 {

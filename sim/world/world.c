@@ -18,7 +18,7 @@
 #include "sim/world/visitor.h"
 
 #define SIM_INSTANT_MAX 10000u
-_Static_assert(SIM_HOSTS_END <= SIM_HOSTS_MAX, "the net has all hosts");
+static_assert(SIM_HOSTS_END <= SIM_HOSTS_MAX, "the net has all hosts");
 
 static struct sim_world *running;
 

@@ -15,7 +15,7 @@
 #define ROUNDS  5
 #define ENTRIES 100
 
-static _Alignas(64) uint8_t memory[1u << 20];
+static alignas(64) uint8_t memory[1u << 20];
 static uint8_t encoded[1u << 17];
 static uint8_t again[1u << 17];
 static char text[1u << 20];

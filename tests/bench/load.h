@@ -23,7 +23,7 @@ int fill_run(int argc, char **argv);
 int million_run(int argc, char **argv);
 int notice_run(int argc, char **argv);
 
-_Noreturn void load_fail(const char *what, const char *why);
+[[noreturn]] void load_fail(const char *what, const char *why);
 /* Returns `n` zeroed items. */
 void *load_alloc(size_t n, size_t item_bytes);
 uint64_t load_clock_ns(clockid_t clock);

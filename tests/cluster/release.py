@@ -18,6 +18,8 @@ COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d', '0.4.0': 'e231f8b7',
            '0.5.0': 'ac6df19c'}
 FIRST, *_, LAST = COMMITS
 PROGRAMS = ('batond', 'baton', 'baton-relay')
+# The releases were built with GCC 12, whose `= {0}` cleared whole unions.
+AS_RELEASED = '-fzero-init-padding-bits=all'
 
 
 def must(command, **options):
@@ -66,7 +68,7 @@ def build(commit, folder, optimized):
         options, flags = ['quick=1'], ''
         paths = [path.replace('release', 'quick') for path in paths]
     must(['scons', '-Q', *options, *paths], cwd=source,
-         env=dict(os.environ, CFLAGS=flags))
+         env=dict(os.environ, CFLAGS=flags + ' ' + AS_RELEASED))
     for name, path in zip(PROGRAMS, paths):
         os.rename(os.path.join(source, path), os.path.join(source, 'kept', name))
     shutil.rmtree(folder, ignore_errors=True)

@@ -3,7 +3,6 @@
 #ifndef TESTS_FAULT_REGISTER_H
 #define TESTS_FAULT_REGISTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct register_entry {

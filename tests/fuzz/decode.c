@@ -9,8 +9,8 @@
 #define ARENA_BYTES (4u << 20)
 #define OUT_BYTES   (1u << 20)
 
-static _Alignas(ARENA_ALIGN) uint8_t memory[ARENA_BYTES];
-static _Alignas(ARENA_ALIGN) uint8_t memory_again[ARENA_BYTES];
+static alignas(ARENA_ALIGN) uint8_t memory[ARENA_BYTES];
+static alignas(ARENA_ALIGN) uint8_t memory_again[ARENA_BYTES];
 static uint8_t once[OUT_BYTES];
 static uint8_t twice[OUT_BYTES];
 static char text[OUT_BYTES];

@@ -15,7 +15,7 @@
 #define FRAME_MAX   (2 * HUB_FRAME_BYTES_MAX)
 #define ARENA_BYTES (1u << 20)
 
-static _Alignas(ARENA_ALIGN) uint8_t memory[2][ARENA_BYTES];
+static alignas(ARENA_ALIGN) uint8_t memory[2][ARENA_BYTES];
 static uint8_t encoded[2][4 * FRAME_MAX];
 static char text[8 * FRAME_MAX];
 

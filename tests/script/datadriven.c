@@ -37,8 +37,8 @@ static void *checked(void *memory)
     return memory;
 }
 
-static void fail_at(const char *path, unsigned line, const char *message)
-    __attribute__((noreturn));
+[[noreturn]] static void fail_at(const char *path, unsigned line,
+                                 const char *message);
 
 static void fail_at(const char *path, unsigned line, const char *message)
 {

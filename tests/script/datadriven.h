@@ -20,7 +20,6 @@
 #ifndef TESTS_SCRIPT_DATADRIVEN_H
 #define TESTS_SCRIPT_DATADRIVEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -74,7 +73,7 @@ bool datadriven_has(const struct datadriven_command *command, const char *word);
 unsigned datadriven_list(const struct datadriven_command *command,
                          const char *text, uint64_t *out, unsigned max);
 /* Prints file, line and message to stderr and exits with 2. */
-void datadriven_fail(const struct datadriven_command *command,
-                     const char *message) __attribute__((noreturn));
+[[noreturn]] void datadriven_fail(const struct datadriven_command *command,
+                                  const char *message);
 
 #endif

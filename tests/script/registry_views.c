@@ -72,7 +72,7 @@ static void show_state(const struct kit *k,
 {
     struct bytes state = {NULL, 0};
     uint32_t reason = REASON_NONE;
-    _Alignas(max_align_t) uint8_t memory[1024];
+    alignas(max_align_t) uint8_t memory[1024];
     struct arena arena;
     arena_init(&arena, memory, sizeof memory);
     const struct scope_holder holder = {scope_of(text),

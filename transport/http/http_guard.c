@@ -44,7 +44,7 @@ static bool is_token(struct bytes line)
 static const char *hash_lines(struct bytes rest, struct bearer_hashes *out,
                               uint32_t *out_line)
 {
-    _Static_assert(HTTP_TOKENS_MAX == 16, "as in the sentence");
+    static_assert(HTTP_TOKENS_MAX == 16, "as in the sentence");
     out->n = 0;
     for (*out_line = 1; rest.n > 0; (*out_line)++) {
         const struct bytes line = http_take_item(&rest, '\n');
@@ -147,7 +147,7 @@ static uint64_t certificate_stamp(const struct http_guard_files *f)
 
 static bool read_certificate(struct http_guard *g, struct http_guard_fault *out)
 {
-    _Static_assert(sizeof out->why >= TLS_WHY_BYTES, "room for the sentence");
+    static_assert(sizeof out->why >= TLS_WHY_BYTES, "room for the sentence");
     const struct http_guard_files *f = &g->files;
     const bool apart = f->key[0] != 0;
     g->cert_key_stamp = certificate_stamp(f);

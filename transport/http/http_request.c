@@ -28,8 +28,8 @@ static const char no_chunk[] = "the body has a malformed chunk";
 static const char too_long[] = "the request's target is longer than 4096 bytes";
 static const char no_memory[] =
     "too many requests are on their way at once, and this was the slowest";
-_Static_assert(HTTP_TARGET_MAX == 4096, "as in the sentence");
-_Static_assert(HTTP_HEAD_MAX == 40960, "as in the sentences");
+static_assert(HTTP_TARGET_MAX == 4096, "as in the sentence");
+static_assert(HTTP_HEAD_MAX == 40960, "as in the sentences");
 
 #define NAME(text) {(const uint8_t *)(text), sizeof(text) - 1}
 static const struct bytes header_names[HTTP_HEADERS] = {

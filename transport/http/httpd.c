@@ -242,7 +242,7 @@ static uint64_t accept_some(struct httpd *d, int listen_fd, size_t most)
 
 static void accept_all(struct httpd *d)
 {
-    _Static_assert(ACCEPTS_A_TURN >= NAMES_MAX, "each place gets one");
+    static_assert(ACCEPTS_A_TURN >= NAMES_MAX, "each place gets one");
     d->accept_ms = UINT64_MAX;
     for (size_t i = 0; i < d->places.n; i++) {
         d->accept_ms =
@@ -268,7 +268,7 @@ void httpd_set_timer(struct httpd *d, uint64_t at_ms)
 
 static void time_out(struct http_conn *c)
 {
-    _Static_assert(HEAD_MS == 10000 && BODY_MS == 30000, "as in the sentences");
+    static_assert(HEAD_MS == 10000 && BODY_MS == 30000, "as in the sentences");
     if (c->phase == PHASE_ANSWER) {
         http_conn_refuse(c, 503, "the server didn't answer in time");
     } else if (c->phase == PHASE_BODY) {

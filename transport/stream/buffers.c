@@ -11,8 +11,8 @@ static const bool keeps = false;
 static const bool keeps = true;
 #endif
 
-_Static_assert(BUFFERS_BYTES_MIN << (BUFFERS_CLASSES - 1) == BUFFERS_BYTES_PART,
-               "parts are the last class");
+static_assert(BUFFERS_BYTES_MIN << (BUFFERS_CLASSES - 1) == BUFFERS_BYTES_PART,
+              "parts are the last class");
 
 /* A kept buffer starts with a pointer to the next one. */
 struct kept {

@@ -11,12 +11,12 @@
 /* The relay builds a whole answer in memory. */
 #define LIST_BYTES_MAX (8u << 20)
 
-_Static_assert(API_BEGIN_ATTEMPTS_MAX == JOBS_ATTEMPTS_MAX &&
-                   API_BEGIN_ATTEMPTS_DEFAULT == JOBS_ATTEMPTS_DEFAULT &&
-                   API_BEGIN_BACKOFF_MS_MAX == JOBS_BACKOFF_MAX_MS &&
-                   API_BEGIN_EVERY_MS_MIN == PERIOD_MIN_MS &&
-                   API_BEGIN_EVERY_MS_MAX == PERIOD_MAX_MS,
-               "openapi.json has the limits of the rules");
+static_assert(API_BEGIN_ATTEMPTS_MAX == JOBS_ATTEMPTS_MAX &&
+                  API_BEGIN_ATTEMPTS_DEFAULT == JOBS_ATTEMPTS_DEFAULT &&
+                  API_BEGIN_BACKOFF_MS_MAX == JOBS_BACKOFF_MAX_MS &&
+                  API_BEGIN_EVERY_MS_MIN == PERIOD_MIN_MS &&
+                  API_BEGIN_EVERY_MS_MAX == PERIOD_MAX_MS,
+              "openapi.json has the limits of the rules");
 
 /* --- fields --------------------------------------------------------------- */
 

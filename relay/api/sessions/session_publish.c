@@ -44,7 +44,7 @@ static void publish(struct backend_job *job)
     }
     const struct published_place place =
         published_place_of(job_scope(job).group, job_parent(job));
-    _Static_assert(sizeof place.key <= sizeof r->key, "the key fits");
+    static_assert(sizeof place.key <= sizeof r->key, "the key fits");
     memcpy(r->key, place.key, sizeof place.key);
     r->writer = r->sequence != 0 ? order_name(r->epoch, r->key) : 0;
     order_run(job, &steps);
@@ -52,7 +52,7 @@ static void publish(struct backend_job *job)
 
 void session_publish_start(struct backend_job *job)
 {
-    _Static_assert(PUBLISHED_BYTES_MAX == 4096, "as in the sentence");
+    static_assert(PUBLISHED_BYTES_MAX == 4096, "as in the sentence");
     if (job->request.data.n > PUBLISHED_BYTES_MAX) {
         job_too_long(job, "a published value has at most 4096 bytes");
         return;

@@ -12,13 +12,13 @@
 #include "util/text/digits.h"
 
 /* openapi.json must promise the limits that libbaton has. */
-_Static_assert(API_OPEN_SLOTS_MAX == BATON_SLOTS_MAX, "slots");
-_Static_assert(API_OPEN_PARTITIONS_MAX == BATON_PARTITIONS_MAX, "partitions");
-_Static_assert(API_RENEW_PARTITION_MAX == BATON_PARTITIONS_MAX - 1, "renew");
-_Static_assert(API_YIELD_PARTITION_MAX == BATON_PARTITIONS_MAX - 1, "yield");
-_Static_assert(API_OPEN_WEIGHT_MAX == BATON_WEIGHT_MAX, "open's weight");
-_Static_assert(API_UPDATE_WEIGHT_MAX == BATON_WEIGHT_MAX, "update's weight");
-_Static_assert(API_OPEN_FEATURES_MAX == FEATURES_MAX, "features");
+static_assert(API_OPEN_SLOTS_MAX == BATON_SLOTS_MAX, "slots");
+static_assert(API_OPEN_PARTITIONS_MAX == BATON_PARTITIONS_MAX, "partitions");
+static_assert(API_RENEW_PARTITION_MAX == BATON_PARTITIONS_MAX - 1, "renew");
+static_assert(API_YIELD_PARTITION_MAX == BATON_PARTITIONS_MAX - 1, "yield");
+static_assert(API_OPEN_WEIGHT_MAX == BATON_WEIGHT_MAX, "open's weight");
+static_assert(API_UPDATE_WEIGHT_MAX == BATON_WEIGHT_MAX, "update's weight");
+static_assert(API_OPEN_FEATURES_MAX == FEATURES_MAX, "features");
 
 #define DEFAULT_DEVICE "backend"
 

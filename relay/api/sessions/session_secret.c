@@ -12,7 +12,7 @@
 /* So much of the secret's hash is in a plain session's tab name. */
 #define TAB_HASH_BYTES 12
 
-_Static_assert(SECRET_HASH_BYTES == SHA256_DIGEST_LENGTH, "a secret is a hash");
+static_assert(SECRET_HASH_BYTES == SHA256_DIGEST_LENGTH, "a secret is a hash");
 
 void key_cluster_secret(struct session_key key, const struct backend_job *job,
                         uint8_t out[SECRET_HASH_BYTES])

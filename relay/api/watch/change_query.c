@@ -135,7 +135,7 @@ static void decode(struct bytes value, char *out)
 static const char *read_group(const char *given, bool room,
                               char out[NAME_BYTES_MAX + 1])
 {
-    _Static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
+    static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
     char name[NAME_BYTES_MAX + 1] = "";
     struct canon_fault name_error;
     /* A canon_buffer is an output buffer, and unrelated to `room`. */
@@ -167,7 +167,7 @@ static const char *read_group(const char *given, bool room,
 static const char *add_group(struct change_query *q, const char *given,
                              bool room)
 {
-    _Static_assert(CHANGE_USERS_MAX == 100, "as in the sentence");
+    static_assert(CHANGE_USERS_MAX == 100, "as in the sentence");
     char name[NAME_BYTES_MAX + 1];
     const char *problem = read_group(given, room, name);
     if (problem != NULL) {

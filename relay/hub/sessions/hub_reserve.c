@@ -71,8 +71,8 @@ static const struct digit {
     {BATON_VISIBLE, 2, 0, 1},    {BATON_CORES, 13, 1, 0},
     {BATON_MEMORY_MB, 25, 1, 0}, {BATON_PRIORITY, 201, -100, 1},
 };
-_Static_assert(countof(digits) + 1 == HUB_CAPABILITIES,
-               "all of them, with the round trip");
+static_assert(countof(digits) + 1 == HUB_CAPABILITIES,
+              "all of them, with the round trip");
 
 /* Encodes 27 bits of the tab's hash as capabilities. Two tabs at different
  * relays look the same once in 160 million cases. */

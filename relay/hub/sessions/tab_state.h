@@ -33,7 +33,6 @@
 #ifndef RELAY_HUB_SESSIONS_TAB_STATE_H
 #define RELAY_HUB_SESSIONS_TAB_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum tab_intent {

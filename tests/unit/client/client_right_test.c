@@ -17,7 +17,7 @@
 
 /* Simulates a suspended machine: the clock advances, but the library's waits in
  * poll(2) don't end. */
-static _Thread_local bool is_test;
+static thread_local bool is_test;
 static atomic_bool sleeps;
 
 int poll(struct pollfd *fds, nfds_t n, int timeout_ms)

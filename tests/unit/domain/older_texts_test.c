@@ -70,7 +70,7 @@ static void a_kind_that_was_sent_overrides_the_text(void **state)
     uint8_t wire[512];
     const size_t n = codec_encode(&sent.base, wire, sizeof wire);
 
-    _Alignas(max_align_t) uint8_t memory[4096];
+    alignas(max_align_t) uint8_t memory[4096];
     struct arena arena;
     arena_init(&arena, memory, sizeof memory);
     const Pb__StatusResult *status = (const Pb__StatusResult *)codec_decode(

@@ -15,8 +15,8 @@
 
 #define ROOM (256u << 10)
 
-static _Alignas(ARENA_ALIGN) uint8_t filled_memory[ROOM];
-static _Alignas(ARENA_ALIGN) uint8_t decoded_memory[ROOM];
+static alignas(ARENA_ALIGN) uint8_t filled_memory[ROOM];
+static alignas(ARENA_ALIGN) uint8_t decoded_memory[ROOM];
 static uint8_t first[ROOM];
 static uint8_t second[ROOM];
 static char text[2 * ROOM];

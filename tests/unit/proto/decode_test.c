@@ -11,7 +11,7 @@
 #include "proto/codec.h"
 #include "tests/unit/assert_stub.h"
 
-static _Alignas(ARENA_ALIGN) uint8_t memory[64u << 10];
+static alignas(ARENA_ALIGN) uint8_t memory[64u << 10];
 static struct arena arena;
 static uint8_t encoded[16u << 10];
 

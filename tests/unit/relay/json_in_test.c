@@ -19,7 +19,7 @@ static char text[256u << 10];
 static char error[160];
 static uint8_t before[64u << 10];
 static uint8_t after[64u << 10];
-static _Alignas(ARENA_ALIGN) uint8_t memory[2][256u << 10];
+static alignas(ARENA_ALIGN) uint8_t memory[2][256u << 10];
 
 static ProtobufCMessage *read_text(const ProtobufCMessageDescriptor *type,
                                    const char *json, size_t arena_bytes)

@@ -81,7 +81,7 @@ static bool forget(struct kit *k, const char *group)
 /* Returns the group's versions and messages as text, until the next call. */
 static const char *show(const struct kit *k, const char *group, uint64_t since)
 {
-    static _Alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
+    static alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
     static char text[256];
     struct arena arena;
     struct kit_path p;

@@ -135,7 +135,7 @@ static void test_costs_cover_the_memory(void **state)
 static void assert_value(const struct kit *k, struct fill *fill,
                          uint64_t number, size_t value_n)
 {
-    static _Alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
+    static alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
     struct arena arena;
     Pb__GetShared ask = PB__GET_SHARED__INIT;
     Pb__SharedResult page;

@@ -84,7 +84,7 @@ static const struct reply *forget(struct kit *k, const char *group)
 static Pb__SharedResult get(const struct kit *k, const char *group,
                             uint64_t since)
 {
-    static _Alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
+    static alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
     struct arena arena;
     struct kit_path p;
     Pb__GetShared ask = PB__GET_SHARED__INIT;

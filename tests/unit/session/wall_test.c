@@ -46,7 +46,7 @@ static Pb__Command *write_of(struct write *w, bool message)
 
 static void assert_items_show(const struct registry *r, uint64_t wall_ms)
 {
-    static _Alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
+    static alignas(ARENA_ALIGN) uint8_t memory[SHARED_PAGE_ARENA_BYTES];
     struct arena arena;
     struct kit_path group;
     Pb__GetShared ask = PB__GET_SHARED__INIT;

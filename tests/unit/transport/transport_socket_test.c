@@ -18,7 +18,7 @@ static enum quirk {
     HIDES_RESULTS, /* a cancel overwrites the result, as in version 1.12 */
     NEVER_TRIES,   /* only NNG's own threads move bytes */
 } quirk;
-static _Thread_local const nng_aio *quirky;
+static thread_local const nng_aio *quirky;
 
 static void start(const char *name, nng_stream *s, nng_aio *aio)
 {

@@ -41,7 +41,7 @@ static void test_allocates_up_to_its_end(void **state)
         {0, 64, true, 64},         {0, 65, false, 0},
         {16, SIZE_MAX, false, 16}, {0, SIZE_MAX - 14, false, 0},
     };
-    _Alignas(ARENA_ALIGN) uint8_t memory[64];
+    alignas(ARENA_ALIGN) uint8_t memory[64];
     for (size_t i = 0; i < countof(rows); i++) {
         struct arena a;
         arena_init(&a, memory, sizeof memory);
@@ -56,7 +56,7 @@ static void test_allocates_up_to_its_end(void **state)
 static void test_reset_forgets_all_but_the_high_mark(void **state)
 {
     (void)state;
-    _Alignas(ARENA_ALIGN) uint8_t memory[64];
+    alignas(ARENA_ALIGN) uint8_t memory[64];
     struct arena a;
     arena_init(&a, memory, sizeof memory);
     assert_non_null(arena_alloc(&a, 40));
@@ -73,7 +73,7 @@ static void test_reset_forgets_all_but_the_high_mark(void **state)
 static void test_copies_with_a_nul_at_the_end(void **state)
 {
     (void)state;
-    _Alignas(ARENA_ALIGN) uint8_t memory[32];
+    alignas(ARENA_ALIGN) uint8_t memory[32];
     struct arena a;
     arena_init(&a, memory, sizeof memory);
     memset(memory, 'x', sizeof memory);
@@ -93,7 +93,7 @@ static void test_copies_with_a_nul_at_the_end(void **state)
 static void test_allocator_takes_from_the_arena(void **state)
 {
     (void)state;
-    _Alignas(ARENA_ALIGN) uint8_t memory[32];
+    alignas(ARENA_ALIGN) uint8_t memory[32];
     struct arena a;
     arena_init(&a, memory, sizeof memory);
     ProtobufCAllocator allocator = arena_allocator(&a);

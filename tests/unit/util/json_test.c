@@ -15,7 +15,7 @@
 #include "tests/unit/proto/fill.h"
 
 static char out[256u << 10];
-static _Alignas(ARENA_ALIGN) uint8_t memory[256u << 10];
+static alignas(ARENA_ALIGN) uint8_t memory[256u << 10];
 
 static void test_writer(void **state)
 {

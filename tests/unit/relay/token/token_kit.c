@@ -1,6 +1,5 @@
 #include "tests/unit/relay/token/token_kit.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
