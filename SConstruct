@@ -154,7 +154,7 @@ for variant, flags in VARIANTS.items():
     env['CCFLAGS'] = (
         compiler.language_flags(env) + Split(flags['cc'])
         + (branch_flags(env) if optimized else [])
-        + (Split(WARNINGS) if 'CC' not in flags else ['-w'])
+        + (['-w'] if 'CC' in flags or 'clang' in env['CC'] else Split(WARNINGS))
         + Split(os.environ.get('CFLAGS', '')))
     # Only the optimized variants are for users.
     if variant == 'release':

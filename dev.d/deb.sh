@@ -57,6 +57,7 @@ test_services() {
 build_in() {
     local root=$PWD/build/fresh/build-$1
     [[ -d $root ]] || copy_debian "$1" "$root"
+    add_gcc "$root"
     share_commit "$root"
     rm -rf "$root/srv/web" "$2"
     cp -r build/web "$root/srv/"

@@ -58,11 +58,15 @@ update_lists() {
     apt_for "$1" update
 }
 
-# root_flags MACHINE: prints the options that leave only the headers of
-# --sysroot. Without them, Debian's cross compilers prefer their own libc.
-root_flags() {
-    say "-nostdinc -iwithprefix include" \
-        "-idirafter =/usr/include/$1-linux-gnu -idirafter =/usr/include"
+# compiler_for MACHINE: prints the command that compiles with only the headers of
+# that machine's root. Debian 12 and 13 have no GCC 16 for other machines.
+compiler_for() {
+    if [[ $1 == "$(uname -m)" ]]; then
+        say "gcc -nostdinc -iwithprefix include" \
+            "-idirafter =/usr/include/$1-linux-gnu -idirafter =/usr/include"
+    else
+        say "$CLANG --target=$1-linux-gnu"
+    fi
 }
 
 # build_curl MACHINE: Debian's libcurl.a needs Kerberos, which has no static
@@ -70,11 +74,12 @@ root_flags() {
 # leaves the search for the system's authorities to transport/portable.c.
 build_curl() {
     local root=$PORTABLE/$1/root
-    local libraries=$root/usr/lib/$1-linux-gnu
+    local libraries=$root/usr/lib/$1-linux-gnu compiler flags
+    read -r compiler flags < <(compiler_for "$1")
     cmake -S curl -B curl/made -Wno-dev \
         -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_TOOLCHAIN_FILE=/dev/null \
-        -DCMAKE_C_COMPILER="$1-linux-gnu-gcc" -DCMAKE_SYSROOT="$root" \
-        -DCMAKE_C_FLAGS="${PORTABLE_CFLAGS[*]} $(root_flags "$1")" \
+        -DCMAKE_C_COMPILER="$compiler" -DCMAKE_SYSROOT="$root" \
+        -DCMAKE_C_FLAGS="${PORTABLE_CFLAGS[*]} $flags" \
         -DCMAKE_EXE_LINKER_FLAGS="-B$libraries -Wl,-rpath-link,$libraries" \
         -DCMAKE_INSTALL_PREFIX="$root/usr" -DCMAKE_INSTALL_LIBDIR="$libraries" \
         -DOPENSSL_SSL_LIBRARY="$libraries/libssl.so" \
@@ -93,8 +98,7 @@ build_curl() {
 # build_wslay MACHINE
 build_wslay() {
     local root=$PORTABLE/$1/root
-    # shellcheck disable=SC2046 # several options
-    "$1-linux-gnu-gcc" --sysroot="$root" $(root_flags "$1") "${PORTABLE_CFLAGS[@]}" \
+    $(compiler_for "$1") --sysroot="$root" "${PORTABLE_CFLAGS[@]}" \
         -DHAVE_ARPA_INET_H -c wslay/lib/*.c &&
         "$1-linux-gnu-ar" rcsD "$root/usr/lib/$1-linux-gnu/libwslay.a" ./*.o
 }
@@ -122,6 +126,7 @@ make_root() {
     local folder=$PORTABLE/$1 wanted package
     wanted=$(update_lists "$1" >&2 && root_files "$1") ||
         fail "apt-get could not list Debian's packages for $1, as it says above"
+    compiler_for "$1" >"$folder/compiler"
     [[ ! -f $folder/made-of || $wanted != "$(<"$folder/made-of")" ]] || return 0
     say "dev: fetching Debian's libraries for $1"
     rm -rf "$folder"/{made-of,packages,root,sources}
@@ -138,7 +143,6 @@ make_root() {
     done
     # The libc's linker scripts name these, which base-files would bring.
     ln -s usr/lib usr/lib64 "$folder/root/"
-    root_flags "$1" >"$folder/flags"
     build_libraries "$1" >"$folder/log" 2>&1 ||
         fail "a library did not build: see ${folder#"$PWD/"}/log"
     rm -r "$folder/sources"
@@ -183,7 +187,8 @@ build_dist() {
     local machine version compilers=() machines=("${!ARCHITECTURES[@]}")
     (($1 == 0)) || machines=("$(uname -m)")
     for machine in "${machines[@]}"; do
-        [[ $machine == "$(uname -m)" ]] || compilers+=("gcc-${machine/_/-}-linux-gnu")
+        [[ $machine == "$(uname -m)" ]] ||
+            compilers+=("$CLANG" "binutils-${machine/_/-}-linux-gnu")
     done
     need_packages "${BUILD_PACKAGES[@]}" "${PORTABLE_PACKAGES[@]}" git \
         "${compilers[@]}"
@@ -232,7 +237,7 @@ dist() {
         ((native)) || need_qemu
         # For the plain Debians. Their own npm would bring 400 packages.
         [[ -d $PORTABLE/node ]] || npm install --prefix "$PORTABLE/node" \
-            --no-audit --no-fund --loglevel=error "node@$NODE_VERSION" npm@10
+            --no-audit --no-fund --loglevel=error "node@$NODE_VERSION" npm
     fi
     as_root dist "$@" --test-built
     copy_debian trixie "$DEB_ROOT"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # fresh.sh - ./dev fresh: runs the README's two commands on a Debian that has
-# only git and a shell.
+# only git, a shell and GCC 16.
 #
 # build/fresh/SUITE/ has that Debian. fresh_start.sh starts it in its own
 # namespaces, so that its mounts and processes always end with the run. It
@@ -55,6 +55,32 @@ copy_debian() {
     cp -a "$plain" "$2"
 }
 
+# add_gcc ROOT: gives that Debian the compiler that Baton needs, which Debian 12
+# and 13 lack. It uses the headers and libraries of that Debian.
+add_gcc() {
+    local root=$1 machine platform=linux-aarch64
+    machine=$(uname -m)
+    [[ $machine != x86_64 ]] || platform=linux-64
+    [[ ! -x $root/usr/local/bin/gcc ]] || return 0
+    command -v micromamba >/dev/null ||
+        fail "a separate Debian gets GCC 16 from conda-forge: install micromamba"
+    micromamba create -q -y -p "$root/opt/gcc" -c conda-forge --always-copy \
+        --no-deps {gcc_impl,libgcc-devel}_"$platform"=16 \
+        {libgcc,libstdcxx,libsanitizer}=16 {binutils,ld}_impl_"$platform" ||
+        fail "micromamba could not install GCC 16, as it says above"
+    # This file would put the compiler's folder into each program's RPATH.
+    rm "$root"/opt/gcc/lib/gcc/*/*/specs
+    # For the sanitizers' libraries.
+    say /opt/gcc/lib >"$root/etc/ld.so.conf.d/00-gcc.conf"
+    chroot "$root" ldconfig
+    cat >"$root/usr/local/bin/gcc" <<SCRIPT
+#!/bin/sh
+exec /opt/gcc/bin/$machine-conda-linux-gnu-gcc --sysroot=/ \\
+    -idirafter /usr/include/$machine-linux-gnu -B/usr/lib/$machine-linux-gnu "\$@"
+SCRIPT
+    chmod 755 "$root/usr/local/bin/gcc"
+}
+
 # share_commit ROOT: puts the last commit into that Debian's /srv/baton.bundle.
 share_commit() {
     [[ -z $(git -c safe.directory="$PWD" status --porcelain) ]] ||
@@ -103,6 +129,7 @@ fresh() {
         make_debian "$suite" "$root" || fail "there is no Debian $suite"
     fi
     [[ -d $root/srv ]] || fail "no earlier run has left a Debian $suite"
+    add_gcc "$root"
     share_commit "$root"
     cp dev.d/fresh_user.sh "$root/srv/"
     if [[ -n ${NODE_EXTRA_CA_CERTS:-} ]]; then

@@ -36,8 +36,8 @@ def machines(native: bool) -> list[str]:
 
 def use_root(env: Any, machine: str) -> None:
     prefix, root = machine + '-linux-gnu-', root_of(machine)
-    flags = pathlib.Path(root, '../flags').read_text().strip()
-    env.Replace(CC='%sgcc --sysroot=%s %s' % (prefix, root, flags),
+    compiler = pathlib.Path(root, '../compiler').read_text().strip()
+    env.Replace(CC='%s --sysroot=%s' % (compiler, root),
                 AR=prefix + 'ar', RANLIB=prefix + 'ranlib',
                 OBJCOPY=prefix + 'objcopy --strip-all',
                 MACHINE=machine, LLHTTP_PATH=[])

@@ -58,9 +58,12 @@ static void ask_lead(struct server *s)
         return;
     }
     const bool closes = load && sim_chance(random, CLOSE_PERMILLE);
+    /* Without a copy, GCC suspects that the two fields of `s` overlap. */
+    char session[sizeof s->session];
+    memcpy(session, s->session, sizeof session);
     (void)snprintf(r->text, sizeof r->text,
                    "/v1/sessions\n{\"op\":\"%s\",\"session\":\"%s\"}",
-                   closes ? "close" : "renew", s->session);
+                   closes ? "close" : "renew", session);
     if (closes) {
         s->session[0] = 0;
         s->until_ms = 0;
