@@ -16,17 +16,17 @@ PROGRAM = 'build/release/tests/bench/turn_bench'
 TOGGLES = ('turn_begin', 'turn_input', 'turn_store', 'turn_end', 'answered')
 # Instructions for each request, on all three nodes, by this compiler. If a
 # change saves some, write the new figure here. If it needs more, say what for.
-COMPILER = 'gcc 12'
+COMPILER = 'gcc 16'
 # The program's phases in their order: name, requests, instructions.
 # About 13,000 of an open are for its three records in the timeline.
-PHASES = (('open', 10000, 79800),
-          ('look-up', 10000, 2175),
-          ('look-up by HTTP', 200, 7360),
-          ('look-up by HTTP at a follower', 200, 7630),
+PHASES = (('open', 10000, 77900),
+          ('look-up', 10000, 2135),
+          ('look-up by HTTP', 200, 7340),
+          ('look-up by HTTP at a follower', 200, 7640),
           ('the end of a checkpoint', 0, 0),
           ('turning access control on', 0, 0),
-          ('open with access control, without a checkpoint', 1000, 69900),
-          ('look-up with access control', 1000, 2245))
+          ('open with access control, without a checkpoint', 1000, 68200),
+          ('look-up with access control', 1000, 2130))
 TOLERANCE = 0.03
 ALLOCATORS = ('malloc', 'calloc', 'realloc', 'aligned_alloc')
 

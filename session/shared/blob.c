@@ -87,13 +87,15 @@ void blob_replace(struct cells *cells, struct blob b, struct bytes start)
 void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n)
 {
     ASSERT(n <= b.n);
-    struct piece p = piece_first(b);
-    for (; n > p.n; p = piece_next(cells, p)) {
-        memcpy(out, p.data, p.n);
-        out += p.n;
-        n -= p.n;
+    for (struct piece p = piece_first(b);; p = piece_next(cells, p)) {
+        const size_t part = min_u64(n, p.n);
+        memcpy(out, p.data, part);
+        if (part == n) {
+            return;
+        }
+        out += part;
+        n -= part;
     }
-    memcpy(out, p.data, n);
 }
 
 bool blob_begins(const struct cells *cells, struct blob b, struct bytes start)

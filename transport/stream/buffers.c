@@ -98,7 +98,7 @@ void buffers_give(struct buffers *p, struct buffer *b)
     const bool wanted = b->cap <= BUFFERS_BYTES_KEPT
                             ? p->kept_n[i] < BUFFERS_KEPT_MAX
                             : b->cap == BUFFERS_BYTES_PART && p->keeps_parts;
-    if (keeps && wanted) {
+    if (wanted && keeps) {
         struct kept *k = (struct kept *)(void *)b->data;
         k->next = p->kept[i];
         p->kept[i] = k;

@@ -250,6 +250,7 @@ static void unanswered_is_unknown(void **state)
  * was sent, as happens on a fast machine. */
 static void answer_and_request_coincide(void)
 {
+    AWAIT(fake_count(&fakes[0], PB__CLIENT_REQUEST__OP_GET_LEADER) == 2);
     (void)pthread_mutex_lock(&client->lock);
     const struct list_node *first = list_first(&client->calls.all);
     const struct call *c =
@@ -270,8 +271,6 @@ static void an_old_answer_keeps_no_link(void **state)
         const struct baton_call call = {.tag = tag};
         assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
         if (tag == 2) {
-            AWAIT(fake_count(&fakes[0], PB__CLIENT_REQUEST__OP_GET_LEADER) ==
-                  2);
             answer_and_request_coincide();
         }
         (void)fakes_await(BATON_DONE, tag);
