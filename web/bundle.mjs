@@ -85,7 +85,7 @@ export async function library(out) {
  */
 export function declare(out, sources, flags = []) {
   const made = join(out, "types");
-  const compiler = join(here, "node_modules/typescript/bin/tsc");
+  const compiler = join(here, "node_modules/@typescript/native/bin/tsc");
   const only = ["--noEmit", "false", "--emitDeclarationOnly"];
   const folders = ["-p", here, "--outDir", made, "--rootDir", here];
   execFileSync(process.execPath, [compiler, ...only, ...folders, ...flags], {

@@ -65,7 +65,7 @@ await build({
   bundle: true,
   format: "esm",
   platform: "node",
-  target: "node20",
+  target: "node26",
   sourcemap: "inline",
   logLevel: "warning",
 });

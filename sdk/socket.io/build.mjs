@@ -29,7 +29,7 @@ const bundle = (source, file, options) =>
   });
 
 async function buildCode() {
-  const server = { platform: "node", packages: "external" };
+  const server = { platform: "node", target: "node26", packages: "external" };
   await bundle("server", "server.js", server);
   await bundle("server", "server.cjs", { ...server, format: "cjs" });
   // One file with the whole library, so that a page needs no bundler.
@@ -45,7 +45,7 @@ function buildTypes() {
   execFileSync(
     process.execPath,
     [
-      tools.resolve("typescript/bin/tsc"),
+      join(root, "web/node_modules/@typescript/native/bin/tsc"),
       ...["-p", here, "--outDir", made, "--rootDir", root],
       ...["--noEmit", "false", "--emitDeclarationOnly", "--noCheck"],
     ],

@@ -18,7 +18,10 @@ const isWanted = (name) => !wanted.length || wanted.includes(name);
 const passes = (...given) =>
   spawnSync(process.execPath, given, { stdio: "inherit" }).status === 0;
 
-/** Node.js 20 runs no TypeScript. */
+/**
+ * Node.js only strips types. It can't run the sources, because they import each
+ * other as .js files.
+ */
 function runnable(file) {
   const source = join(here, "test", file);
   if (!file.endsWith(".ts")) {
@@ -37,7 +40,8 @@ function runnable(file) {
 
 let good = true;
 if (isWanted("types")) {
-  good = passes(tools.resolve("typescript/bin/tsc"), "-p", here);
+  const tsc = join(here, "../../web/node_modules/@typescript/native/bin/tsc");
+  good = passes(tsc, "-p", here);
   console.log(good ? "ok types" : "not ok types: tsc has found errors");
 }
 const files = readdirSync(join(here, "test"))

@@ -2,11 +2,14 @@ import * as crypto from "node:crypto";
 
 import { readSecret, type Secret, signingSecret, unquoted } from "./secret.js";
 
+/** A key file has further fields, such as `kid`. */
+type JsonWebKey = crypto.webcrypto.JsonWebKey & Record<string, unknown>;
+
 /**
  * The content of the relays' `secret-file`, or the parsed JSON of a key file
  * from `baton-token new-key`.
  */
-export type SigningKey = Secret | { keys: crypto.JsonWebKey[] };
+export type SigningKey = Secret | { keys: JsonWebKey[] };
 
 export interface Claims {
   user: string;
@@ -23,7 +26,7 @@ export interface Claims {
 const part = (json: object) =>
   Buffer.from(JSON.stringify(json)).toString("base64url");
 
-function signatureOf(text: string, jwk: crypto.JsonWebKey): Buffer {
+function signatureOf(text: string, jwk: JsonWebKey): Buffer {
   const [, family, bits] = /^([EHPR]S)(256|384|512)$/.exec(`${jwk.alg}`) ?? [];
   if (family == "HS" && jwk.k) {
     const secret = Buffer.from(jwk.k, "base64url");
@@ -42,7 +45,7 @@ function signatureOf(text: string, jwk: crypto.JsonWebKey): Buffer {
   });
 }
 
-function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
+function lastKeyOf(key: SigningKey): JsonWebKey {
   if (typeof key != "string" && !ArrayBuffer.isView(key)) {
     return key.keys.at(-1) ?? {};
   }

@@ -40,7 +40,7 @@ describe("the package", () => {
     const name = "node_modules/socket.io-client";
     fs.symlinkSync(join(ROOT, "sdk/socket.io", name), join(folder, name));
     fs.cpSync(new URL("typed.mts", import.meta.url), join(folder, "typed.mts"));
-    const tsc = join(ROOT, "web/node_modules/typescript/bin/tsc");
+    const tsc = join(ROOT, "web/node_modules/@typescript/native/bin/tsc");
     const flags = "--strict --noEmit --skipLibCheck --module nodenext";
     run(process.execPath, tsc, ...flags.split(" "), "typed.mts");
   });

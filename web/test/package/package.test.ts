@@ -191,7 +191,7 @@ function check(moduleResolution: string, sources: Record<string, string>) {
   const config = join(app, `${moduleResolution}.json`);
   const files = Object.keys(sources);
   writeFileSync(config, JSON.stringify({ compilerOptions, files }));
-  const compiler = tool("typescript/bin/tsc");
+  const compiler = tool("@typescript/native/bin/tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "-p", config], {
     encoding: "utf8",
   });

@@ -39,7 +39,8 @@ import { Cluster } from "./cluster.js";
 
 type Queue = (() => unknown)[];
 
-export const turn = (): Promise<void> => new Promise(setImmediate);
+export const turn = (): Promise<void> =>
+  new Promise((done) => setImmediate(done));
 
 const under = (key: RecordKey) => SimKeyRange.bound(key, [...key, []]);
 
