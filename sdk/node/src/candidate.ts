@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 
 import { now } from "./clock.js";
-import { deferred, Driver } from "./driver.js";
+import { Driver } from "./driver.js";
 import {
   hasCode,
   HeldError,
@@ -59,8 +59,8 @@ export class Candidate
   readonly #session: Session;
   readonly #claim: Claim;
   readonly #survivesBlocking: boolean;
-  readonly #begun = deferred<HeldTerm | undefined>();
-  readonly #done = deferred<LockOutcome>();
+  readonly #begun = Promise.withResolvers<HeldTerm | undefined>();
+  readonly #done = Promise.withResolvers<LockOutcome>();
   /** Locks of one kind can share a renewal. */
   #kind = "";
   #kept?: KeptLock;

@@ -95,10 +95,3 @@ export abstract class Driver<Event, Action> {
     }
   }
 }
-
-/** Promise.withResolvers(), which Node.js 20 lacks. */
-export function deferred<T>() {
-  let resolve!: (value: T) => void;
-  const promise = new Promise<T>((settle) => (resolve = settle));
-  return { promise, resolve };
-}

@@ -1,5 +1,4 @@
 import { Backoff } from "./backoff.js";
-import { deferred } from "./driver.js";
 import { TermEnded } from "./errors.js";
 import { describeScope, fieldOf, type Group } from "./group.js";
 import { runTerm } from "./lead.js";
@@ -80,7 +79,7 @@ export class BackgroundElector implements Elector {
   /** A leader without its value is better than none, so retries run in the background. */
   async #publish(term: HeldTerm, value: unknown): Promise<void> {
     const { signal } = term;
-    const tried = deferred<void>();
+    const tried = Promise.withResolvers<void>();
     const keepTrying = async () => {
       const backoff = new Backoff();
       // A value that the callbacks have published meanwhile must stay.

@@ -9,10 +9,6 @@ import type { Relays } from "./relays.js";
 import { type HeldTerm, isEndOf, unwrapped } from "./term.js";
 import type { Lock, LockOptions } from "./types.js";
 
-/** Node.js before 20.4 lacks the symbol, and compilers use this one instead. */
-const ASYNC_DISPOSE: typeof Symbol.asyncDispose =
-  Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
-
 /** Without `work`, it returns a handle. */
 export async function lock<T>(
   relays: Relays,
@@ -94,7 +90,7 @@ function handleOf(held: Held): Lock {
   };
   return Object.assign(term, {
     release: releaseOnce,
-    [ASYNC_DISPOSE]: releaseOnce,
+    [Symbol.asyncDispose]: releaseOnce,
   });
 }
 

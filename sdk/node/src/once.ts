@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 
 import { Candidate, checkMaxRun, type Claim, endOfWait } from "./candidate.js";
-import { deferred, Driver } from "./driver.js";
+import { Driver } from "./driver.js";
 import {
   BatonError,
   hasCode,
@@ -57,7 +57,7 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
   readonly #call: Call<T>;
   readonly #claim: Claim;
   readonly #question: Fields;
-  readonly #done = deferred<RunOutcome>();
+  readonly #done = Promise.withResolvers<RunOutcome>();
   #route: Route;
   #pending?: AbortController;
   #isRelayOlder = false;

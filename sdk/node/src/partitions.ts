@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 
 import { Backoff } from "./backoff.js";
 import { now } from "./clock.js";
-import { deferred, Driver } from "./driver.js";
+import { Driver } from "./driver.js";
 import { BatonError, hasCode, messageOf, passes, TermEnded } from "./errors.js";
 import { closeAtExit, type Exiting, type LastRequests } from "./exit.js";
 import {
@@ -42,7 +42,7 @@ export class Worker
   readonly #work: Work;
   /** By partition, while the work runs. */
   readonly #terms = new Map<number, HeldTerm>();
-  readonly #done = deferred<string>();
+  readonly #done = Promise.withResolvers<string>();
   #pending?: AbortController;
   #refusal?: unknown;
   /** The first error of the work. */

@@ -225,14 +225,11 @@ export class LockMachine {
   /** Looks for a grant, and prefers one with a predecessor's state. */
   #choose({ sent, roles, crowded }: Answer): void {
     // Only the answer to an `open` numbers the slots.
-    // In Node.js 20, a spread would give each role a hidden class of its own,
-    // which slows down every renewal.
-    this.#roles = roles.map((role, n) =>
-      Object.assign({}, role, {
-        slot: role.slot ?? n,
-        session: role.session ?? this.#roles[n]?.session,
-      }),
-    );
+    this.#roles = roles.map((role, n) => ({
+      ...role,
+      slot: role.slot ?? n,
+      session: role.session ?? this.#roles[n]?.session,
+    }));
     const grants = this.#roles.filter((role) => role.leads);
     const won = grants.find((role) => role.state != undefined) ?? grants.at(0);
     if (this.#outcome) {
