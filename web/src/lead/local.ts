@@ -6,6 +6,7 @@ import type { Run } from "./job.js";
 import type { Core } from "../tab/core.js";
 import type { LeadOptions, Term } from "../types.js";
 import { digest } from "../bytes.js";
+import { isPlainNode } from "../engine.js";
 import { failure } from "../errors.js";
 import { pageLocks } from "../local/page-locks.js";
 import { Hold } from "../local/platform.js";
@@ -232,7 +233,7 @@ export function leadLocally(
   if (scope != "device") {
     throw failure(INVALID, 'only the scope "device" has a local election');
   }
-  if (!globalThis.navigator?.locks) {
+  if (!globalThis.navigator?.locks || isPlainNode()) {
     core.failed(failure(UNSUPPORTED, NEEDS_LOCKS));
     return core.lead(scope, run, { warm });
   }

@@ -2,6 +2,7 @@
  *
  * SvelteKit and Next.js run a page's modules on the server, once for all
  * visitors. A working client there would show one visitor's writes to the next. */
+import { isPlainNode } from "../engine.js";
 import type { Options } from "../types.js";
 
 /* As long as connect() waits for a relay. */
@@ -24,9 +25,32 @@ function isNextServer(): boolean {
   }
 }
 
-/** A server has no `localStorage`, and no origin for a relative URL. */
+/**
+ * Hides Node.js' Web Storage until `token` first waits, so that a page's function
+ * fails. It could otherwise build a token from an empty `sessionStorage`, and get
+ * a working client.
+ */
+function callWithoutStorage(token: () => unknown): unknown {
+  const hidden: PropertyDescriptorMap = {};
+  for (const name of isPlainNode() ? ["localStorage", "sessionStorage"] : []) {
+    const property = Object.getOwnPropertyDescriptor(globalThis, name);
+    if (property?.get && Reflect.deleteProperty(globalThis, name)) {
+      hidden[name] = property;
+    }
+  }
+  try {
+    return token();
+  } finally {
+    Object.defineProperties(globalThis, hidden);
+  }
+}
+
+/**
+ * A server has no page's globals, and no origin for a relative URL. After a
+ * wait, the function finds Node.js' `localStorage`, which is undefined.
+ */
 const needsPage = (error: unknown): boolean =>
-  error instanceof ReferenceError || /\bURL\b/.test(String(error));
+  error instanceof ReferenceError || /\bURL\b|'getItem'/.test(String(error));
 
 /** A page's function fails on a server, which has neither its origin nor its login. */
 async function judgeToken(token: () => unknown): Promise<Verdict> {
@@ -35,7 +59,7 @@ async function judgeToken(token: () => unknown): Promise<Verdict> {
     timer = setTimeout(fail, TOKEN_MS, "no answer within 5 s");
   });
   try {
-    const text = await Promise.race([token(), late]);
+    const text = await Promise.race([callWithoutStorage(token), late]);
     return !text || typeof text != "string";
   } catch (error) {
     return needsPage(error) || { tokenError: String(error) };

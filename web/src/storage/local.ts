@@ -2,11 +2,17 @@
  * those that older releases read. A browser may lose them when it's killed, so
  * no write or message depends on them. Workers have no localStorage. */
 import { parseJson } from "../bytes.js";
+import { isPlainNode } from "../engine.js";
 
-/** Returns undefined if localStorage is absent, forbidden or full. */
+/** Reading it prints a warning, or gives all clients one device name. */
+const isOfNode = (): boolean =>
+  isPlainNode() &&
+  !!Object.getOwnPropertyDescriptor(globalThis, "localStorage")?.get;
+
+/** Returns undefined if localStorage is absent, forbidden, full or Node.js' own. */
 export function withLocal<T>(use: (storage: Storage) => T): T | undefined {
   try {
-    return use(localStorage);
+    return isOfNode() ? undefined : use(localStorage);
   } catch {
     return undefined;
   }

@@ -52,6 +52,12 @@ test("only a page's calls are inert, and only on a framework's server", async ()
     [{ ssr: false }, false, false],
     [{ token }, true, true],
     [{ token: () => localStorage.token }, true, true],
+    [
+      { token: () => settle().then(() => localStorage.getItem("t")) },
+      true,
+      true,
+    ],
+    [{ token: () => `v1.${sessionStorage.getItem("token")}` }, true, true],
     [{ token: "" }, true, true],
     [{ token: () => "" }, true, true],
     [{ token: "bot's" }, true, false],
@@ -64,12 +70,14 @@ test("only a page's calls are inert, and only on a framework's server", async ()
     assert.equal(await wantsInertClient(options, where), isInert);
     assert.equal(wantsInertClient(options, { hasUrl }), false);
   }
+  assert.ok("localStorage" in globalThis && "sessionStorage" in globalThis);
 });
 
 test("server code whose token service fails is told that its writes are lost", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const failures = {
     "fetch failed": () => Promise.reject(new TypeError("fetch failed")),
+    "reading 'token'": () => JSON.parse("{}").login.token,
     "no answer within 5 s": () => new Promise<string>(() => {}),
   };
   for (const [reason, token] of Object.entries(failures)) {
