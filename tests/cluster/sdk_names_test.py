@@ -9,7 +9,7 @@ import socket
 import struct
 import sys
 import threading
-from typing import Iterator
+from typing import Any, Iterator
 
 import alone
 import ws
@@ -73,27 +73,27 @@ def bad_addresses(crew: Crew, language: str) -> None:
         App(crew, worker, worker.name).goes_on()
 
 
-def online_page(crew: Crew, name: str, flag: str) -> Process:
+def online_page(crew: Crew, name: str) -> Process:
     user = 'page-%d' % next(crew.numbers)
     page = crew.lab.spawn(
-        user, ['node', flag, os.path.join(workers.HERE, 'page.mjs'),
+        user, ['node', os.path.join(workers.HERE, 'page.mjs'),
                'ws://' + name, ws.token(SECRET, user)],
         os.path.join(crew.lab.folder, user + '.log'))
     until('it connects', lambda: 'state=online' in page.said(), EXPIRY_S)
     return page
 
 
-def page_with_slow_names(crew: Crew, flag: str) -> None:
+def page_with_slow_names(crew: Crew) -> None:
     way = Balancer(crew.relay.address)
-    page = online_page(crew, way.address.replace('127.0.0.1', 'one.test'), flag)
+    page = online_page(crew, way.address.replace('127.0.0.1', 'one.test'))
     way.switch(None)
     until('it reconnects', lambda: page.said().count('state=online') > 1,
           EXPIRY_S)
 
 
-def page_with_bad_addresses(crew: Crew, flag: str) -> None:
+def page_with_bad_addresses(crew: Crew) -> None:
     with mostly_bad_name(crew) as name:
-        online_page(crew, name, flag)
+        online_page(crew, name)
 
 
 def libraries_connect(lab: Lab) -> None:
@@ -104,15 +104,14 @@ def libraries_connect(lab: Lab) -> None:
         file.write('nameserver 127.0.0.2\nnameserver 127.0.0.3\n')
     threading.Thread(target=resolve_to_loopback, daemon=True,
                      args=(name_server('127.0.0.3'),)).start()
-    chosen = [(play, language) for play in (slow_names, bad_addresses)
-              for language in workers.LANGUAGES]
-    chosen += [(page_with_slow_names, '--experimental-websocket'),
-               (page_with_slow_names, '--no-experimental-websocket'),
-               (page_with_bad_addresses, '--no-experimental-websocket')]
+    chosen: list[tuple[Any, ...]] = [
+        (play, language) for play in (slow_names, bad_addresses)
+        for language in workers.LANGUAGES]
+    chosen += [(page_with_slow_names,), (page_with_bad_addresses,)]
     with name_server('127.0.0.2'), \
             concurrent.futures.ThreadPoolExecutor(len(chosen)) as pool:
-        plays = {(play.__name__, how): pool.submit(play, crew, how)
-                 for play, how in chosen}
+        plays = {(play.__name__, *how): pool.submit(play, crew, *how)
+                 for play, *how in chosen}
     failed = {name: one.exception() for name, one in plays.items()
               if one.exception()}
     assert not failed, failed

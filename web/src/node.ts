@@ -1,5 +1,7 @@
-/* @baton/client for Node.js: the same library, with a WebSocket for versions
- * without one (Node.js 20). */
+/* @baton/client for Node.js: the same library, with a WebSocket of its own.
+ *
+ * The WebSocket of Node.js can't skip a bad address of a relay's name. Its close()
+ * also waits for a silent relay without a limit, which keeps the process alive. */
 import { randomBytes } from "node:crypto";
 import { request as plain } from "node:http";
 import { request as secure } from "node:https";
@@ -11,7 +13,7 @@ import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import { lacksUrl, urlAndOptions } from "./tab/options.js";
 import { inMicrotask } from "./tab/task.js";
-import type { Baton, WebSocketClass, WebSocketLike } from "./types.js";
+import type { Baton, WebSocketLike } from "./types.js";
 
 export { BatonError } from "./client.js";
 export type * from "./types.js";
@@ -198,15 +200,6 @@ class OwnSocket extends NodeWebSocket {
   }
 }
 
-/** Node.js' own WebSocket, if it has one and the relay's name isn't slow. */
-function defaultClass(): WebSocketClass {
-  const own = globalThis.WebSocket as unknown as WebSocketClass | undefined;
-  return new Proxy(OwnSocket, {
-    construct: (ours, [url, protocols]: [string, string[]]) =>
-      new (own && !resolverOf(url).slow ? own : ours)(url, protocols),
-  });
-}
-
 export const connect: typeof connectAnywhere = async (
   ...given: unknown[]
 ): Promise<Baton> => {
@@ -214,5 +207,5 @@ export const connect: typeof connectAnywhere = async (
     return connectAnywhere(...given);
   }
   const [url, options] = urlAndOptions(given);
-  return connectAnywhere(url, { webSocket: defaultClass(), ...options });
+  return connectAnywhere(url, { webSocket: OwnSocket, ...options });
 };

@@ -404,7 +404,7 @@ export interface Options {
    */
   worker?: string | URL;
   /**
-   * A class to use instead of the global WebSocket. The client then doesn't
+   * A class to use instead of the default WebSocket. The client then doesn't
    * share its connection with other tabs, and has no HTTP fallback.
    */
   webSocket?: WebSocketClass;

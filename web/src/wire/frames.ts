@@ -1,5 +1,5 @@
-/* RFC 6455 frames for both sides of a connection, for versions of Node.js
- * without a WebSocket. Text is handled as bytes. */
+/* RFC 6455 frames for both sides of a connection, for the WebSocket of
+ * node.ts. Text is handled as bytes. */
 import { createHash, randomInt } from "node:crypto";
 
 export const enum Op {

@@ -1,4 +1,4 @@
-/* Node.js with a name server that has stopped answering. */
+/* Node.js with a name server that has stopped answering, or with bad addresses. */
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { once } from "node:events";
@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
 import { fetchHead } from "../../src/node-names.js";
-import { NodeWebSocket } from "../../src/node.js";
+import { connect, NodeWebSocket } from "../../src/node.js";
 
 test(
   "attempts share a slow look-up, and take the known address meanwhile",
@@ -42,5 +42,40 @@ test(
       reached,
     ]);
     assert.equal(waiting.length, 1);
+  },
+);
+
+test(
+  "a client gets past an address that refuses it",
+  { timeout: 30_000 },
+  async (t) => {
+    const found = ["127.0.0.1", "127.0.0.2"].map((address) => ({
+      address,
+      family: 4,
+    }));
+    let port = 0;
+    const attempts: Promise<unknown>[] = [];
+    for (const { address } of found) {
+      const server = createServer((_, answer) => answer.writeHead(503).end());
+      server.on("upgrade", (_, socket) =>
+        socket
+          .on("error", () => {})
+          .end("HTTP/1.1 503 Unavailable\r\nContent-Length: 0\r\n\r\n"),
+      );
+      attempts.push(once(server, "upgrade"));
+      await once(server.listen(port, address), "listening");
+      t.after(() => server.close());
+      port = (server.address() as AddressInfo).port;
+    }
+    t.mock.method(
+      dns,
+      "lookup",
+      (_host: string, _options: object, done: (...all: unknown[]) => void) =>
+        setImmediate(done, null, found),
+    );
+    const url = `ws://relays.test:${port}`;
+    const connecting = connect(url, { device: "server", token: "t" });
+    t.after(async () => (await connecting).close());
+    await Promise.all(attempts);
   },
 );
