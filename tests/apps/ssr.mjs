@@ -108,7 +108,6 @@ async function checkBrowser(t, url) {
 function svelteKitFiles({ url, token }) {
   const files = filesOf(PAGE);
   return {
-    "svelte.config.js": "export default {};",
     "vite.config.js": `import { sveltekit } from "@sveltejs/kit/vite";
       export default { plugins: [sveltekit()], server: { fs: { allow: [".", "${MODULES}"] } } };`,
     "src/app.html":
