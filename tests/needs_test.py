@@ -139,6 +139,7 @@ def dist_needs_no_earlier_build(folder: str) -> None:
     os.symlink(ROOT + '/site_scons', folder + '/site_scons')
     os.symlink(ROOT + '/deploy', folder + '/deploy')
     script = '''
+        CLANG=clang
         source "$0/dev.d/dist.sh"
         need_packages() { :; }; make_root() { :; }
         pack_sdk() { mkdir -p build/sdk/go && touch build/sdk/a.{tgz,whl}; }
