@@ -4,8 +4,7 @@ export const isWebKit = (): boolean =>
 
 /**
  * True in Node.js, unless the program imitates a browser. Node.js has Web Storage
- * and Web Locks, too, but they serve a whole process, whose clients may be of
- * different devices and users.
+ * and Web Locks, too, so their presence doesn't show that this is a page.
  */
 export const isPlainNode = (): boolean =>
   /^Node\.js/.test(globalThis.navigator?.userAgent) &&

@@ -3,7 +3,7 @@
  * The WebSocket of Node.js can't skip a bad address of a relay's name. Its close()
  * also waits for a silent relay without a limit, which keeps the process alive. */
 import { randomBytes } from "node:crypto";
-import { request as plain } from "node:http";
+import http, { request as plain } from "node:http";
 import { request as secure } from "node:https";
 import type { Socket } from "node:net";
 
@@ -13,7 +13,7 @@ import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import { lacksUrl, urlAndOptions } from "./tab/options.js";
 import { inMicrotask } from "./tab/task.js";
-import type { Baton, WebSocketLike } from "./types.js";
+import type { Baton, WebSocketClass, WebSocketLike } from "./types.js";
 
 export { BatonError } from "./client.js";
 export type * from "./types.js";
@@ -200,6 +200,17 @@ class OwnSocket extends NodeWebSocket {
   }
 }
 
+/** A class that the program has made global, unless the relay's name is slow. */
+function defaultClass(): WebSocketClass {
+  const global: unknown = globalThis.WebSocket;
+  const theirs =
+    global == http.WebSocket ? undefined : (global as WebSocketClass);
+  return new Proxy(OwnSocket, {
+    construct: (ours, [url, protocols]: [string, string[]]) =>
+      new (theirs && !resolverOf(url).slow ? theirs : ours)(url, protocols),
+  });
+}
+
 export const connect: typeof connectAnywhere = async (
   ...given: unknown[]
 ): Promise<Baton> => {
@@ -207,5 +218,5 @@ export const connect: typeof connectAnywhere = async (
     return connectAnywhere(...given);
   }
   const [url, options] = urlAndOptions(given);
-  return connectAnywhere(url, { webSocket: OwnSocket, ...options });
+  return connectAnywhere(url, { webSocket: defaultClass(), ...options });
 };

@@ -4,15 +4,26 @@
 import { parseJson } from "../bytes.js";
 import { isPlainNode } from "../engine.js";
 
-/** Reading it prints a warning, or gives all clients one device name. */
-const isOfNode = (): boolean =>
-  isPlainNode() &&
-  !!Object.getOwnPropertyDescriptor(globalThis, "localStorage")?.get;
+/**
+ * Node.js warns when a program reads localStorage without having one. Only that
+ * read tells whether the program has assigned its own, so the warning is muted.
+ */
+function storageOfNode(): Storage {
+  const node = Reflect.get(globalThis, "process") as { emitWarning: unknown };
+  const { emitWarning } = node;
+  node.emitWarning = () => {};
+  try {
+    return localStorage;
+  } finally {
+    node.emitWarning = emitWarning;
+  }
+}
 
-/** Returns undefined if localStorage is absent, forbidden, full or Node.js' own. */
+/** Returns undefined if localStorage is absent, forbidden or full. */
 export function withLocal<T>(use: (storage: Storage) => T): T | undefined {
   try {
-    return isOfNode() ? undefined : use(localStorage);
+    const storage = isPlainNode() ? storageOfNode() : localStorage;
+    return storage ? use(storage) : undefined;
   } catch {
     return undefined;
   }

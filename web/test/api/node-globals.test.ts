@@ -18,17 +18,23 @@ test("clients cause no warning of Node.js", async (t) => {
   assert.deepEqual(said, []);
 });
 
-test("each client is a device of its own, even with --localstorage-file", async (t) => {
-  const nodes = Object.getOwnPropertyDescriptor(globalThis, "localStorage")!;
-  t.after(() => Object.defineProperty(globalThis, "localStorage", nodes));
-  Object.defineProperty(globalThis, "localStorage", {
-    get: () => sessionStorage,
-  });
+test("a program's own localStorage keeps the device's name", async (t) => {
+  const set = (value?: Storage) =>
+    Reflect.set(globalThis, "localStorage", value);
+  t.after(() => (sessionStorage.clear(), set()));
+  set(sessionStorage);
   const first = await relay.connect({ device: undefined });
   await first.close();
   use(await relay.connect({ device: undefined }));
-  assert.notEqual(baton.device, first.device);
-  assert.equal(sessionStorage.length, 0);
+  assert.equal(baton.device, first.device);
+});
+
+test("a program's own global WebSocket carries the connection", async (t) => {
+  const nodes = globalThis.WebSocket;
+  t.after(() => (globalThis.WebSocket = nodes));
+  globalThis.WebSocket = relay.socket as never;
+  use(await connect("ws://127.0.0.1:1", { token: "token" }));
+  assert.equal(relay.lines.length, 1);
 });
 
 test("the option `local` elects nobody by the locks of one process", async () => {
