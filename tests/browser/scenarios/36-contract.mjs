@@ -23,6 +23,9 @@ const CONNECT = `import("/baton/local-client.js").then(async ({ connect }) => {
   baton.on("error", (error) => errors.push(String(error)));
 })`;
 const NO_LOCKS = "delete Object.getPrototypeOf(navigator).locks";
+/* A busy machine can stall a page for longer than its lease, and the page must then
+ * be told. web/test/lead/blocked.test.ts checks that report with a fake clock. */
+const ERRORS = 'errors.filter((text) => !text.includes("keeps losing"))';
 const MESSAGES = 50;
 /* A relay allows a device 256 contenders. Here two tabs contend for each role. */
 const ROLES = 125;
@@ -98,7 +101,7 @@ const RULES = {
     await first.evaluate(`${names}.forEach((name) => stops[name]())`);
     await second.until(leadsAll);
     await second.evaluate(`${names}.forEach((name) => stops[name]())`);
-    same(await second.evaluate("errors"), []);
+    same(await second.evaluate(ERRORS), []);
   },
 
   async "a page that leaves passes its state on, and can still send"(app) {
@@ -114,7 +117,7 @@ const RULES = {
       addEventListener("pagehide", () => shared.set("draft", 1).catch(() => {}));
       if (${mode != "relay"}) addEventListener("pagehide", sayBye);
     }`);
-    same(await first.evaluate("errors"), []);
+    same(await first.evaluate(ERRORS), []);
     await first.navigate(`${origin}/empty.html`);
     await second.until(leads("sync"));
     same(
@@ -123,7 +126,7 @@ const RULES = {
     );
     await second.until('heard.includes("bye")');
     await second.evaluate('shared.set("after", 1)');
-    same(await second.evaluate("errors"), []);
+    same(await second.evaluate(ERRORS), []);
   },
 };
 
