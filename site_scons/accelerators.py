@@ -1,5 +1,7 @@
 """Optional tools that make a build faster without changing its result."""
 import shutil
+import subprocess
+import tempfile
 
 from SCons.Environment import Environment
 
@@ -22,8 +24,17 @@ def use_ccache(env: Environment) -> None:
         env[command] = '$( ccache $) %s $( -MD $)' % env[command]
 
 
+def mold_works(env: Environment) -> bool:
+    """The mold of Debian 13 can't read a linker script of GCC 16."""
+    with tempfile.TemporaryDirectory() as folder:
+        return subprocess.run(
+            env.subst('$CC -fuse-ld=mold -x c - -o %s/probe' % folder),
+            shell=True, env=env['ENV'], input=b'int main(void) { return 0; }',
+            capture_output=True, check=False).returncode == 0
+
+
 def use_mold(env: Environment) -> None:
     """Links with mold if it's installed. The tests are 200 programs, which GNU
     ld needs minutes to link."""
-    if shutil.which('ld.mold'):
+    if shutil.which('ld.mold') and mold_works(env):
         env.Append(LINKFLAGS=['$(', '-fuse-ld=mold', '$)'])
