@@ -238,6 +238,8 @@ dist() {
         # For the plain Debians. Their own npm would bring 400 packages.
         [[ -d $PORTABLE/node ]] || npm install --prefix "$PORTABLE/node" \
             --no-audit --no-fund --loglevel=error "node@$NODE_VERSION" npm
+        # That Node.js needs this library.
+        unpack_package libatomic1 "$PORTABLE/node/node_modules/.libatomic"
     fi
     as_root dist "$@" --test-built
     copy_debian trixie "$DEB_ROOT"

@@ -204,9 +204,11 @@ def from_npx(lab, suite):
     output('cp', '-a', ROOT + '/build/portable/node/node_modules', lab.folder)
     leads_a_tab(lab, suite, (
         'export PATH=$PATH:%s/node_modules/.bin '
+        'LD_LIBRARY_PATH=%s/node_modules/.libatomic/usr/lib/%s-linux-gnu '
         'npm_config_update_notifier=false '
         'npm_config_audit=false npm_config_registry=http://127.0.0.1:%d; '
-        'exec npx --yes @baton/cli dev' % (lab.folder, registry.server_port)))
+        'exec npx --yes @baton/cli dev'
+        % (lab.folder, lab.folder, NATIVE, registry.server_port)))
     equal('downloads',
           sorted(name for name in registry.asked if '.tgz' in name), [
               'baton-cli-%s.tgz' % VERSION,
