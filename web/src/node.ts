@@ -200,11 +200,21 @@ class OwnSocket extends NodeWebSocket {
   }
 }
 
-/** A class that the program has made global, unless the relay's name is slow. */
+/** True if the program sends the requests of Node.js through a proxy or a mock. */
+function hasOwnDispatcher(): boolean {
+  const key = Symbol.for("undici.globalDispatcher.2");
+  const dispatcher = Reflect.get(globalThis, key) as object | undefined;
+  return !!dispatcher && dispatcher.constructor.name != "Agent";
+}
+
+/**
+ * The global class if the program has replaced or redirected it, unless the
+ * relay's name is slow.
+ */
 function defaultClass(): WebSocketClass {
   const global: unknown = globalThis.WebSocket;
-  const theirs =
-    global == http.WebSocket ? undefined : (global as WebSocketClass);
+  const isPlain = global == http.WebSocket && !hasOwnDispatcher();
+  const theirs = isPlain ? undefined : (global as WebSocketClass);
   return new Proxy(OwnSocket, {
     construct: (ours, [url, protocols]: [string, string[]]) =>
       new (theirs && !resolverOf(url).slow ? theirs : ours)(url, protocols),

@@ -39,3 +39,32 @@ test(
     await ended;
   },
 );
+
+test("a program's own dispatcher carries the connection", async (t) => {
+  const key = Symbol.for("undici.globalDispatcher.2");
+  assert.ok(WebSocket); // makes Node.js install its default dispatcher
+  const nodes = Reflect.get(globalThis, key);
+  t.after(() => Reflect.set(globalThis, key, nodes));
+  const stop = new AbortController();
+  const upgrades: string[] = [];
+  class ProxyAgent {
+    dispatch({ origin, upgrade }: { origin: string; upgrade?: string }) {
+      if (upgrade) {
+        upgrades.push(`${origin}`);
+        queueMicrotask(() => stop.abort());
+      }
+      throw new Error("the proxy refuses");
+    }
+  }
+  Reflect.set(globalThis, key, new ProxyAgent());
+  const server = createServer().on("upgrade", (_, socket) => {
+    socket.destroy();
+    stop.abort();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { signal } = stop;
+  await assert.rejects(connect(`ws://${host}`, { token: "t", signal }));
+  assert.deepEqual(upgrades, [`http://${host}`]);
+});
