@@ -1,5 +1,8 @@
 #include "raft/progress.h"
 
+/* However many appends are lost, this many may be in flight. */
+#define INFLIGHT_LIMIT_MIN 4
+
 void progress_reset(struct progress *p, raft_index last, uint64_t now_ms)
 {
     p->vote = PROGRESS_VOTE_NONE;
@@ -16,6 +19,7 @@ void progress_reset(struct progress *p, raft_index last, uint64_t now_ms)
     p->acked_sent_ms = 0;
     p->sample_round = 0;
     p->sample_match = 0;
+    p->inflight_limit = PROGRESS_INFLIGHT_MAX;
     p->inflight_head = 0;
     p->inflight_n = 0;
 }
@@ -49,7 +53,7 @@ bool progress_ready(const struct progress *p, uint32_t inflight_max)
     case PROGRESS_PROBE:
         return !p->probing;
     case PROGRESS_STREAM:
-        return p->inflight_n < inflight_max &&
+        return p->inflight_n < min_u64(inflight_max, p->inflight_limit) &&
                p->next - p->match <= PROGRESS_ENTRIES_MAX;
     case PROGRESS_SNAPSHOT:
         return false;
@@ -73,6 +77,7 @@ bool progress_ack(struct progress *p, raft_index index, uint64_t now_ms)
     while (p->inflight_n > 0 && p->inflight[p->inflight_head] <= index) {
         p->inflight_head = (p->inflight_head + 1) % PROGRESS_INFLIGHT_MAX;
         p->inflight_n--;
+        p->inflight_limit += p->inflight_limit < PROGRESS_INFLIGHT_MAX;
     }
     if (p->mode == PROGRESS_PROBE && index + 1 >= p->next) {
         /* This answers the probe, or arrived late and says even more. Either
@@ -100,6 +105,8 @@ bool progress_reject(struct progress *p, raft_index rejected, raft_index hint)
         if (rejected >= p->next) {
             return false;
         }
+        p->inflight_limit =
+            (uint32_t)max_u64(p->inflight_n / 2, INFLIGHT_LIMIT_MIN);
         progress_probe(p);
         return true;
     }

@@ -11,6 +11,10 @@
  * STREAM: `next` runs ahead of the acks, with up to `inflight_max` appends in
  * flight. SNAPSHOT: no appends, the shell sends rows.
  *
+ * A lost append makes the follower reject all appends behind it, and the leader
+ * sends them again. So, as in TCP, a loss halves the number of appends in
+ * flight, and each acknowledged append allows one more.
+ *
  * Owns its memory. Only this module changes match, next, mode and the window.
  * Invariants (progress_check): match < next; in SNAPSHOT, next == snapshot + 1;
  * the window holds ascending indexes in match+1 .. next-1. */
@@ -61,6 +65,7 @@ struct progress {
     /* `match` when sample_round was sent: the reply can't show less */
     raft_index sample_match;
 
+    uint32_t inflight_limit; /* lowered by losses */
     uint32_t inflight_head;
     uint32_t inflight_n;
     raft_index inflight[PROGRESS_INFLIGHT_MAX]; /* last entry of each append */

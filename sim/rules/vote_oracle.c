@@ -403,16 +403,8 @@ static void check_ack(struct sim_node *n, raft_index index)
 }
 
 /* A simulated disk with short reads splits a catch-up into a frame for each
- * entry. So do tiny buffers, and a hostile link then makes the leader repeat
- * all these frames for each one that is lost. */
-static bool splits_appends(const struct sim_world *w)
-{
-    return w->options.read_bytes > 0 ||
-           (w->options.buffers_n > 0 && sim_net_is_hostile(w->net));
-}
-
-/* L10 counts those frames as one append, so it also skips one answer to each,
- * which may be a rejection if the frames were reordered. */
+ * entry. L10 counts those frames as one append, so it also skips one answer to
+ * each, which may be a rejection if the frames were reordered. */
 static bool continues_split_append(struct sim_node *n, raft_id to,
                                    const Pb__PeerFrame *f)
 {
@@ -421,7 +413,7 @@ static bool continues_split_append(struct sim_node *n, raft_id to,
         b->pieces--;
         return true;
     }
-    if (!splits_appends(n->world) || f->type != RAFT_APPEND ||
+    if (n->world->options.read_bytes == 0 || f->type != RAFT_APPEND ||
         f->n_entries == 0) {
         return false;
     }
