@@ -55,7 +55,8 @@ void relay_route_abort(struct relay_route *r)
     if (r->stream != NULL) {
         sim_net_drop_unsent(r->process->world->net, r->stream, 0);
     }
-    r->in_transit = r->stream != NULL && r->stream->queued[0] > 0;
+    r->in_transit = r->stream != NULL && r->stream->queued[0] > 0 &&
+                    r->stream->frame_us[0] > r->process->world->now_us;
     process_close(r->process, &r->stream);
     r->waits = false;
     r->due_ms = r->process->now_ms;

@@ -134,9 +134,6 @@ void process_input(struct sim_process *p, const struct process_input *in)
     if (in->body.n > 0) {
         memcpy(one->data, in->body.data, in->body.n);
     }
-    if (in->type == PROCESS_FRAME) {
-        in->stream->input_us = p->world->now_us;
-    }
     *p->inbox_end = one;
     p->inbox_end = &one->after;
     sim_client_wake(p->client, p->world->now_us);

@@ -103,8 +103,10 @@ static struct caller_state look_at(void *caller)
 {
     const struct sim_stream *s = ((const struct http_conn *)caller)->stream;
     const uint64_t now_us = relay_system_now()->world->now_us;
-    return (struct caller_state){.closed = !s->open[1],
-                                 .waited_ms = (now_us - s->input_us) / SIM_MS};
+    const bool is_reset = s->reset_us[0] != 0 && s->reset_us[0] <= now_us;
+    return (struct caller_state){.closed = !s->open[1] || is_reset,
+                                 .waited_ms =
+                                     (now_us - s->frame_us[0]) / SIM_MS};
 }
 
 /* Frees `json`. */

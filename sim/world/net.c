@@ -72,6 +72,7 @@ static void arrive_frame(struct sim_net *net, struct net_packet *p)
     struct sim_stream *s = p->stream;
     uint32_t to = 1 - p->side;
     s->queued[p->side] -= p->n;
+    s->frame_us[p->side] = min_u64(s->frame_us[p->side], *net->now_us);
     if (s->wants_room[p->side] && s->open[p->side] &&
         s->queued[p->side] < net->options.queue_bytes[s->kind] / 2) {
         s->wants_room[p->side] = false;
@@ -176,6 +177,7 @@ bool sim_net_send(struct sim_net *net, struct sim_stream *s, uint32_t side,
     net->stats.frames++;
     net->stats.bytes += body.n;
     s->queued[side] += body.n;
+    s->frame_us[side] = UINT64_MAX;
     wire_send(net, p);
     return true;
 }

@@ -54,7 +54,11 @@ struct sim_stream {
     uint64_t sent_n[2];    /* all bytes that the side has sent */
     uint64_t arrived_n[2]; /* how many of them have arrived */
     uint64_t packets_n[2];
-    uint64_t input_us; /* when a frame last reached a process of sim/relay/ */
+    /* When the side's last frame reaches the other side's kernel, which may be
+     * long before a paused process reads it; UINT64_MAX: not yet known. */
+    uint64_t frame_us[2];
+    /* When the side's reset reaches the kernel of a paused process; else 0. */
+    uint64_t reset_us[2];
     /* packets sent into a cut, and those behind them */
     struct sim_line stuck[2];
     /* the pause before TCP's next retry; 0: nothing is stuck */

@@ -308,6 +308,16 @@ void wire_stick(struct sim_net *net, struct net_packet *p)
     }
 }
 
+static void note_arrival(const struct net_packet *p, uint64_t at_us)
+{
+    struct sim_stream *s = p->stream;
+    if (p->type == PACKET_FRAME) {
+        s->frame_us[p->side] = at_us;
+    } else if (p->type == PACKET_RESET && s->reset_us[p->side] == 0) {
+        s->reset_us[p->side] = at_us;
+    }
+}
+
 /* Hands the packet to the receiver's kernel, which keeps it while the process
  * doesn't read. */
 static void pass(struct sim_net *net, struct net_packet *p)
@@ -316,6 +326,7 @@ static void pass(struct sim_net *net, struct net_packet *p)
     const uint64_t fate = fate_of(net, p);
     if (w->unread || w->held.first != NULL) {
         trace_flag(net->trace, p->trace, TRACE_HELD);
+        note_arrival(p, *net->now_us + delay_of(net, w, fate));
         line_put(&w->held, p);
         return;
     }
