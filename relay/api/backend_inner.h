@@ -303,6 +303,12 @@ struct order_steps {
 /* Sends a write, and calls `done` with the final reply. If the write could undo
  * a later one, the job fails instead. `steps` must outlive the job. */
 void order_run(struct backend_job *job, const struct order_steps *steps);
+/* True if the caller has probably turned to another relay. Its stale request
+ * must not open a session, take a sealed session away from that relay, or
+ * replace what the caller has written there. */
+bool job_was_given_up(const struct backend_job *job);
+/* Ends a job whose write could undo a later one with 503. */
+void order_fail_late(struct backend_job *job);
 /* Returns a hash of the request's data and receivers; 0 without an id. By it,
  * the cluster distinguishes a repeat from another request with the same id. */
 uint64_t order_fingerprint(const struct api_request *r);

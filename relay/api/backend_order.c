@@ -33,6 +33,9 @@
 /* A caller that has closed its side this early didn't time out: it doesn't need
  * the answer, or reads it over the other half. */
 #define CLOSED_MS 100
+/* A request counts as given up if it's this old and its caller has closed its
+ * side of the connection. */
+#define GIVEN_UP_MS 1000
 
 static bool is_numbered(const struct backend_job *job)
 {
@@ -44,6 +47,12 @@ static struct caller_state caller_of(const struct backend_job *job)
     return job->caller != NULL
                ? job->caller_state(job->caller)
                : (struct caller_state){.closed = true, .waited_ms = UINT64_MAX};
+}
+
+bool job_was_given_up(const struct backend_job *job)
+{
+    const struct caller_state caller = caller_of(job);
+    return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
 }
 
 /* Returns the id of the job's series of writes: the series that the caller has
@@ -75,7 +84,7 @@ static void attempt(struct backend_job *job, uint64_t source, uint64_t since)
                      job->order.steps->submit(job, &call, &order));
 }
 
-static void fail_late(struct backend_job *job)
+void order_fail_late(struct backend_job *job)
 {
     job->backend->counts.late++;
     job_fail(job, BATON_UNAVAILABLE,
@@ -97,7 +106,7 @@ static void on_answer(struct waiter *w, const struct baton_reply *reply)
     }
     const struct caller_state caller = caller_of(job);
     if (caller.closed || caller.waited_ms > OPEN_MS) {
-        fail_late(job);
+        order_fail_late(job);
         return;
     }
     /* The caller still waits, so it hasn't sent a newer write elsewhere. Retry
@@ -128,7 +137,7 @@ void order_run(struct backend_job *job, const struct order_steps *steps)
     if (caller.waited_ms <= (caller.closed ? CLOSED_MS : OPEN_MS)) {
         attempt(job, c->order.source, c->order.revision);
     } else if (caller.closed) {
-        fail_late(job);
+        order_fail_late(job);
     } else {
         /* The request is old, as after a pause of this relay, and its caller
          * may have given up. It must not overwrite anything since its arrival,

@@ -127,6 +127,24 @@ def a_woken_relay_drops_old_requests(lab: Lab) -> None:
     equal('messages', heard_until(phone, b'1'), [b'1'])
 
 
+def a_woken_relay_drops_an_old_save(lab: Lab) -> None:
+    cluster, other = start(lab)
+    paused = Gateway(lab, cluster, 'paused').start()
+    role = other.ok(SESSIONS, **opening('saver'))
+    term = {'op': 'save', 'session': role['session'], 'epoch': role['epoch']}
+    paused.ok(SESSIONS, state=0, **term)
+    paused.process.signal(signal.SIGSTOP)
+    gone = ask(paused, SESSIONS, state=STALE, **term)
+    gone.shutdown(socket.SHUT_WR)
+    other.ok(SESSIONS, state=1, **term)
+    time.sleep(FORSAKEN_S)  # tidy: sleeps, because the request must age
+    paused.process.signal(signal.SIGCONT)
+    equal('the answer', status_of(gone), 503)
+    other.ok(SESSIONS, op='close', session=role['session'])
+    equal('progress', other.ok(SESSIONS, **dict(
+        opening('saver'), id='successor'))['state'], 1)
+
+
 def a_request_on_its_way_passes_no_later_one(lab: Lab) -> None:
     cluster, other = start(lab)
     snare = Snare(lab, cluster)
@@ -303,7 +321,7 @@ def a_hang_up_undoes_an_open_under_way(lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([a_woken_relay_drops_old_requests,
+    run([a_woken_relay_drops_old_requests, a_woken_relay_drops_an_old_save,
          a_request_on_its_way_passes_no_later_one,
          ids_outlive_versions_and_messages, a_lower_sequence_changes_nothing,
          waiting_callers_get_through, a_page_that_has_moved_on_is_not_undone,

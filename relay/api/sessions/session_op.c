@@ -39,9 +39,6 @@
 /* A caller's late renewals may move the session to another relay while we close
  * it. The close then attaches it again, up to this number of times in all. */
 #define CLOSE_ATTACHES_MAX 3
-/* A request counts as given up if it's this old and its caller has closed its
- * side of the connection. */
-#define GIVEN_UP_MS 1000
 /* The limit for all predecessors' states in one answer. */
 #define STATES_BYTES_MAX (1u << 20)
 /* A renewal may wait for a change of roles. That wait prolongs its session by
@@ -165,19 +162,8 @@ static void end_as_foreign(struct session_op *op)
 
 /* --- sessions that no caller wants ---------------------------------------- */
 
-/* True if the caller has probably turned to another relay. Its stale request
- * must not open a session, or take a sealed session away from that relay. */
-static bool was_given_up(const struct backend_job *job)
-{
-    if (job->caller == NULL) {
-        return true;
-    }
-    const struct caller_state caller = job->caller_state(job->caller);
-    return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
-}
-
-/* True if nobody will read the answer. Unlike was_given_up(), this goes by how
- * the caller has closed its connection (struct caller_state). */
+/* True if nobody will read the answer. Unlike job_was_given_up(), this goes by
+ * how the caller has closed its connection (struct caller_state). */
 static bool has_hung_up(const struct backend_job *job)
 {
     return job->caller == NULL || job->caller_state(job->caller).hung_up;
@@ -373,7 +359,7 @@ static void attach(struct session_op *op)
      * using, so a request to close skips them. */
     const bool keeps_sealed =
         !key_is_plain(&op->key) && session_op_params(op)->op != OP_CLOSE;
-    if (keeps_sealed && was_given_up(op->request->job)) {
+    if (keeps_sealed && job_was_given_up(op->request->job)) {
         fail_late(op);
         return;
     }
@@ -779,7 +765,7 @@ void session_op_begin(struct session_op *op)
     struct http_session *s = http_session_find(op->client, op->key.id);
     op->watch.wakes = &op->request->woken;
     op->stage = session_op_params(op)->op == OP_OPEN ? STAGE_OPEN : STAGE_READ;
-    if (op->stage == STAGE_OPEN && was_given_up(op->request->job)) {
+    if (op->stage == STAGE_OPEN && job_was_given_up(op->request->job)) {
         fail_late(op);
     }
     if (key_matches(op, s)) {

@@ -11,6 +11,13 @@ static void on_saved(struct waiter *w, const struct baton_reply *reply)
 
 static void save(struct backend_job *job)
 {
+    /* The cluster can't recognize every outdated save: a caller need not number
+     * its saves, and before command version 12 only a dedup record has the
+     * number. No save follows one with `stopped`. */
+    if (!job->request.sessions.stopped && job_was_given_up(job)) {
+        order_fail_late(job);
+        return;
+    }
     const struct baton_scope scope = job_scope(job);
     Pb__Path path = path_of(&scope);
     Pb__SaveState op = PB__SAVE_STATE__INIT;
