@@ -23,6 +23,7 @@
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
 {
     c->order.since = hello->n_sends == 0 ? group_revision(c->group->cached) : 0;
+    c->order.former_may_post = hello->kept != NULL && hello->kept->stream != 0;
 }
 
 void hub_order_ping(struct browser_conn *c)
@@ -85,6 +86,18 @@ bool hub_order_take_refusal(struct browser_conn *c)
     const bool unread = c->order.refusal_ping != 0;
     c->order.refusal_ping = 0;
     return unread;
+}
+
+/* A rate limit refuses a message before the log, so it leaves no dedup record,
+ * and an attempt through the former connection may still succeed. If the client
+ * went on without that message, receivers could get it after the early copies
+ * of later messages. They can detect that only if the messages are numbered. */
+bool hub_order_refusal_is_premature(const struct browser_conn *c,
+                                    uint64_t writer,
+                                    const struct baton_reply *r)
+{
+    return reason_is_throttle(r->reason) && writer == 0 && c != NULL &&
+           c->order.former_may_post;
 }
 
 struct queue_order hub_order_begin(const struct hub *h,

@@ -50,6 +50,10 @@ struct conn_order {
     /* A write queue that is created before the echo of `ping` must wait for it.
      */
     bool paused;
+    /* The client has reconnected, and the cluster has kept no message of this
+     * connection yet. So an unnumbered message that the former connection left
+     * behind isn't late yet, and may still be kept. */
+    bool former_may_post;
 };
 
 /* The write queue's own copy of that proof, since a write queue may outlive its
@@ -110,6 +114,12 @@ void hub_order_refused(struct browser_conn *c);
 /* True if the client may not have read such a refusal yet. Reports each refusal
  * once, so the caller must hold back all later messages. */
 MUST_USE bool hub_order_take_refusal(struct browser_conn *c);
+/* True if the relay must retry a message that the cluster has refused, instead
+ * of passing the refusal on. `writer` is 0 unless the client numbers its
+ * messages. `c` is NULL if the connection has ended. */
+bool hub_order_refusal_is_premature(const struct browser_conn *c,
+                                    uint64_t writer,
+                                    const struct baton_reply *r);
 
 /* Returns the state for a new write queue of the connection. */
 struct queue_order hub_order_begin(const struct hub *h,

@@ -59,6 +59,7 @@ struct write_job {
     struct write_attempt attempt;
     uint64_t id;       /* of the write or message; 0: none */
     uint64_t key_hash; /* of a TabPut; else 0 */
+    uint64_t writer;   /* of a message that the client has numbered; else 0 */
     /* A pipeline with this job has lost its answers. */
     bool maybe_done;
     /* The job was in the queue while the cluster was unreachable. */
@@ -578,6 +579,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
     }
     struct write_queue *w = c->writes;
     job->id = copy->message->delivery->id;
+    job->writer = copy->message->delivery->writer;
     job->after = copy->after;
     job->since = copy->since;
     job->waited = w->awaits_cluster;
@@ -687,6 +689,8 @@ static void message_kept(struct hub *h, struct write_queue *w,
     if (w->conn != NULL) {
         w->conn->device->confirmed_revision =
             max_u64(w->conn->device->confirmed_revision, r->id);
+        /* A repeat leaves no dedup record of this connection. */
+        w->conn->order.former_may_post &= r->detail != 0;
     }
     hub_report_step(h, "kept", m->delivery, r->id);
     /* The detail is 1 for a repeat, which must not wake absent devices
@@ -710,7 +714,8 @@ static void message_kept(struct hub *h, struct write_queue *w,
 static bool message_done(struct hub *h, struct write_queue *w,
                          const struct baton_reply *r)
 {
-    if (status_is_temporary(r->status)) {
+    if (status_is_temporary(r->status) ||
+        hub_order_refusal_is_premature(w->conn, w->first->writer, r)) {
         return !retry_message(h, w);
     }
     if (r->status == BATON_OK) {

@@ -217,6 +217,42 @@ static void a_full_cluster_refuses_but_connected_devices_hear(void **state)
                   "1: answer re 9 LIMIT\n");
 }
 
+/* Sends a message above the write quota, and then lifts the quota. Returns true
+ * if the sender gets LIMIT, and false if the cluster keeps the message. */
+static bool quota_refuses(struct kit *k, hub_conn c, Pb__TabSend s)
+{
+    const struct say *said = k->arg;
+    say_forget(k);
+    k->shelf->refusal = BATON_LIMIT;
+    k->shelf->reason = REASON_WRITES_QUOTA;
+    send_as(k, c, s);
+    k->shelf->refusal = BATON_OK;
+    k->shelf->reason = 0;
+    kit_wait(k, 300);
+    const bool refused = strstr(said->text, "answer re 9 LIMIT") != NULL;
+    assert_int_equal(strstr(said->text, "sent kept") != NULL, !refused);
+    return refused;
+}
+
+/* The sender's former relay may still hold an attempt of the message. */
+static void an_unnumbered_repeat_waits_for_the_write_quota(void **state)
+{
+    struct kit *k = *state;
+    Pb__TabSend s = PB__TAB_SEND__INIT;
+    s.id = 1;
+    assert_true(quota_refuses(k, 2, s));
+
+    hub_disconnect(k->hub, 2, k->now_ms);
+    const hub_conn phone = phone_returns(k, k->revision);
+    s.id = s.writer = s.sequence = 2;
+    assert_true(quota_refuses(k, phone, s));
+    s.writer = s.sequence = 0;
+    s.id = 3;
+    assert_false(quota_refuses(k, phone, s));
+    s.id = 4;
+    assert_true(quota_refuses(k, phone, s));
+}
+
 /* A client that has missed the refusal would repeat message 1 after 2. */
 static void later_messages_wait_until_a_refusal_is_read(void **state)
 {
@@ -707,6 +743,7 @@ int main(void)
         TEST(copies_stop_if_the_sender_has_been_elsewhere),
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
+        TEST(an_unnumbered_repeat_waits_for_the_write_quota),
         TEST(later_messages_wait_until_a_refusal_is_read),
         TEST(deferred_messages_survive_a_failed_watch),
         TEST(a_message_doesnt_pass_a_deferred_one),

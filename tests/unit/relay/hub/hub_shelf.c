@@ -144,7 +144,8 @@ static bool on_call(struct kit *k, const struct hub_call *call)
         return false;
     }
     struct baton_reply r = {.status =
-                                k->away ? BATON_NO_QUORUM : k->shelf->refusal};
+                                k->away ? BATON_NO_QUORUM : k->shelf->refusal,
+                            .reason = k->shelf->reason};
     Pb__ClientMessage m = PB__CLIENT_MESSAGE__INIT;
     if (r.status == BATON_OK && call->type == HUB_WRITE) {
         write_item(k, call->op, &r);

@@ -19,6 +19,7 @@ struct shelf {
     uint32_t n;
     uint64_t dropped;          /* messages up to this revision are gone */
     enum baton_status refusal; /* for all calls; BATON_OK: none */
+    uint32_t reason;           /* of that refusal */
 };
 
 /* Like say_open(), with a shelf and quiet output. Connects a laptop (1) and a
