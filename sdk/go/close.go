@@ -66,7 +66,13 @@ func (s *session) closeAlone(body fields) error {
 	var answer closeAnswer
 	err := s.lastCall(body, &answer)
 	answer.report(s.client, fmt.Sprintf("%q", s.group))
-	if err == nil || asError(err).passes() {
+	if err == nil {
+		return nil
+	}
+	if asError(err).passes() {
+		if _, hasState := body["state_base64"]; hasState {
+			s.client.warn("state", s.group, fmt.Errorf("baton: the state of %q may not have been handed over: %w", s.group, shown(err)))
+		}
 		return nil
 	}
 	// Relays refuse "begun" before 0.5.0, and the others before 0.6.0.

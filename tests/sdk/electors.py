@@ -93,6 +93,32 @@ def an_elector_that_is_cut_off(crew: Crew, language: str, group: str) -> None:
     crew.kill(worker)
 
 
+def a_stop_during_an_outage(crew: Crew, language: str, group: str) -> None:
+    """The app learns of each last state that the cluster hasn't confirmed."""
+    place = '/' + group
+    worker = crew.hire(language, crew.proxy.url + place, IMPATIENT='1',
+                       REPORTS='1')
+    holders = {'elector': worker.elect(group + '-elector', state='last'),
+               'slot': worker.lead(group + '-slot', state='last', slots=1),
+               'stateless': worker.elect(group + '-stateless')}
+    for holder in holders.values():
+        holder.leads()
+    crew.proxy.closed.add(place)
+    for holder in holders.values():
+        holder.end()
+
+    def warned() -> list[str]:
+        return [name for name in holders for one in worker.records('report')
+                if 'handed over' in one['message']
+                and '%s-%s' % (group, name) in one['message']]
+    for holder in holders.values():
+        until('it stops', lambda one=holder: one.has('result'), EXPIRY_S)
+        equal('its end', holder.ends(), None)
+    until('the warnings', lambda: len(warned()) >= 2)
+    equal('the warnings', warned(), ['elector', 'slot'])
+    crew.kill(worker)
+
+
 def a_waiter_that_has_gone(crew: Crew, language: str, group: str) -> None:
     """Its session would last for minutes."""
     staying = crew.regulars[language]

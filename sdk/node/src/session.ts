@@ -4,8 +4,9 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 
 import { now } from "./clock.js";
-import { BatonError, hasCode, passes } from "./errors.js";
+import { BatonError, hasCode, messageOf, passes } from "./errors.js";
 import type { LastRequests } from "./exit.js";
+import { describeScope } from "./group.js";
 import type { Request, Role, Timing } from "./machine/session.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
 import { type Attempt, Route } from "./route.js";
@@ -118,8 +119,18 @@ export class Session {
   close(request: Request, mostMs = this.ttlMs): Promise<unknown> {
     const expiry = now() + this.ttlMs;
     return this.relays.closes.run(async (hasWaited) =>
-      hasWaited && now() > expiry ? undefined : this.#close(request, mostMs),
+      hasWaited && now() > expiry
+        ? this.#warnOfState(request, "no relay has answered in time")
+        : this.#close(request, mostMs),
     );
+  }
+
+  /** An unanswered close may or may not have passed its state on. */
+  #warnOfState({ state }: Request, why: string): void {
+    const topic = `the state of ${describeScope(this.#opening)} may not have been handed over`;
+    if (state != undefined) {
+      this.relays.alert(`${topic}: ${why}`, { topic });
+    }
   }
 
   async #close(request: Request, mostMs: number): Promise<unknown> {
@@ -134,7 +145,7 @@ export class Session {
       }
     } catch (error) {
       if (passes(error)) {
-        return;
+        return this.#warnOfState(request, messageOf(error));
       }
       const older = forOlderRelay(request);
       if (older && hasCode(error, 400)) {

@@ -121,12 +121,20 @@ class Session:
                 relays.report(error)
                 if passes(error):
                     is_silent = True
+                    self._warn_of_state(request, error)
                 elif request['op'] == 'close' and 'state' in request:
                     refusal = error
                     with contextlib.suppress(Exception):
                         await self._call({'op': 'close', 'session':
                                           request['session']}, timeout)
         return refusal
+
+    def _warn_of_state(self, request: Fields, error: Exception) -> None:
+        """An unanswered close may or may not have passed its state on."""
+        topic = (f'the state of {self._options.name} may not have been '
+                 'handed over')
+        if request['op'] == 'close' and request.get('state') is not None:
+            self._route.relays.warn(topic, f'{topic}: {error}')
 
     async def _post(self, opening: Fields, deadline: float) -> Fields:
         try:
