@@ -221,7 +221,7 @@ def follow_manual(desk, folder):
             ('worker.py', guide('A worker in Python', 'python')),
             ('main.go', guide('A worker in Go', 'go'))):
         (folder / name).write_text(text.replace('3000', str(port)))
-    hand_off = guide('Change the leader', 'sh')
+    hand_off = guide('Transfer leadership', 'sh')
     desk.shell(folder,
                guide('A worker in Go', 'sh').replace(' && ./reports &', ''))
 
