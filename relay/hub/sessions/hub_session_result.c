@@ -292,20 +292,33 @@ static void note_attachment(struct hub *h, struct tab *t,
     }
 }
 
-/* The namespace's quota has refused the call. The call had no effect, and says
- * nothing about earlier calls. The retry waits for an echo or a timer, because
- * in a queue it would hold up the tab's CLOSE. */
-static void call_throttled(struct hub *h, struct tab *t,
-                           const struct pending_call *call,
-                           const struct baton_reply *r)
+/* True if access control has refused a call while an earlier one may have put a
+ * session on this relay's lease. If the permission returns in time, that
+ * session would hold its batons without a tab. Otherwise the cluster stops
+ * renewing the lease, so the doubt need not last. */
+static bool is_denied_in_doubt(const struct hub *h, const struct tab *t,
+                               const struct baton_reply *r)
+{
+    return r->reason == REASON_VERB && t->state.phase == TAB_PHASE_IN_DOUBT &&
+           h->now_ms < h->sessions.lost_answer_until_ms;
+}
+
+/* The namespace's quota or access control has refused the call. The call had no
+ * effect, and says nothing about earlier calls. The retry waits for an echo or
+ * a timer, because in a queue it would hold up the tab's CLOSE. */
+static void call_not_judged(struct hub *h, struct tab *t,
+                            const struct pending_call *call,
+                            const struct baton_reply *r)
 {
     /* As after a temporary failure, the values that the call carried must be
      * sent again. */
     static const struct baton_reply busy = {.status = BATON_BUSY};
     (void)hub_capabilities_done(h, call, &busy);
     t->capabilities.changed = t->capabilities.known;
-    if (tab_is_open(&t->state) && call->type == HUB_OPEN &&
-        !tab_is_attached(&t->state)) {
+    if (tab_is_open(&t->state) && r->reason == REASON_VERB) {
+        hub_tab_end(h, t, END_REASON(REFUSED), r->status, r->message);
+    } else if (tab_is_open(&t->state) && call->type == HUB_OPEN &&
+               !tab_is_attached(&t->state)) {
         hub_tab_end(h, t, END_REASON(RATE_LIMITED), r->status, r->message);
     } else if (tab_is_open(&t->state)) {
         t->call.throttled = true;
@@ -374,8 +387,9 @@ void hub_session_done(struct hub *h, struct tab *t,
         check_done(h, t, r);
         return;
     }
-    if (r->status == BATON_LIMIT && reason_is_throttle(r->reason)) {
-        call_throttled(h, t, call, r);
+    if ((r->status == BATON_LIMIT && reason_is_throttle(r->reason)) ||
+        (call->type != HUB_CLOSE && is_denied_in_doubt(h, t, r))) {
+        call_not_judged(h, t, call, r);
         return;
     }
     if (r->status == BATON_UNKNOWN) {

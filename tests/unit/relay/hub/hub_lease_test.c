@@ -251,6 +251,54 @@ static void a_conflict_of_a_retry_leaves_the_session(void **state)
     expect_one_session_until_the_end(*state);
 }
 
+static uint64_t denied_until_ms;
+
+/* The first open succeeds, but its answer is lost. */
+static bool lose_then_deny(struct kit *k, const struct hub_call *call)
+{
+    if (call->type != HUB_OPEN || k->now_ms >= denied_until_ms) {
+        return false;
+    }
+    if (k->calls[HUB_OPEN] == 1) {
+        struct hub_call unanswered = *call;
+        unanswered.tag = UINT64_MAX;
+        kit_cluster_call(k, &unanswered);
+        answer(k, call->tag, (struct baton_reply){.status = BATON_UNKNOWN});
+    } else {
+        answer(k, call->tag,
+               (struct baton_reply){.status = BATON_NOT_ALLOWED,
+                                    .reason = REASON_VERB});
+    }
+    return true;
+}
+
+static void a_denied_retry_leaves_no_session_behind(void **state)
+{
+    struct kit *k = *state;
+    denied_until_ms = k->now_ms + 3000;
+    k->idle = true; /* no event reports the session */
+    k->on_call = lose_then_deny;
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 2000);
+    assert_non_null(strstr(((struct say *)k->arg)->text, "NOT_ALLOWED"));
+    assert_true(k->sessions[0].open);
+    kit_wait(k, 2000);
+    assert_false(k->sessions[0].open);
+}
+
+static void a_lasting_denial_ends_the_retries(void **state)
+{
+    struct kit *k = *state;
+    denied_until_ms = UINT64_MAX;
+    k->idle = true; /* no event reports the session */
+    k->on_call = lose_then_deny;
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 61000);
+    const uint64_t opens_n = k->calls[HUB_OPEN];
+    kit_wait(k, 10000);
+    assert_int_equal(k->calls[HUB_OPEN], opens_n);
+}
+
 static bool throttle_first_update(struct kit *k, const struct hub_call *call)
 {
     if (call->type != HUB_UPDATE || k->calls[HUB_UPDATE] > 1) {
@@ -294,6 +342,8 @@ int main(void)
         FLOW(an_opened_session_without_an_answer_is_closed),
         FLOW(a_refused_retry_leaves_the_session),
         FLOW(a_conflict_of_a_retry_leaves_the_session),
+        FLOW(a_denied_retry_leaves_no_session_behind),
+        FLOW(a_lasting_denial_ends_the_retries),
         FLOW(a_throttled_update_waits_for_an_echo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
