@@ -91,6 +91,7 @@ struct baton {
      */
     Pb__EndReason end_reason;
     bool shared;                  /* see client_share() */
+    bool repeats_grants;          /* see client_repeat_grants() */
     _Atomic uint64_t deadline_ms; /* lease.deadline_ms, for baton_right_ms() */
     uint64_t renew_ids[LEASE_SENT_MAX];
     /* when to retry a renewal that had no node to go to */
@@ -172,6 +173,11 @@ bool client_admits(struct baton *b, uint32_t at, const struct link_peer *peer);
  * its namespace's writes a second then ends with LIMIT instead of waiting, so
  * it holds up neither the window nor the caller's other calls. */
 void client_share(struct baton *b);
+/* For a program that attaches sessions by name, and ignores the events of
+ * sessions that it doesn't know yet. After an attach of a session that is on
+ * the lease already, the client reports its grants again. Repeated grants have
+ * the message GRANT_REPEATED. */
+void client_repeat_grants(struct baton *b);
 /* The id of the nodes' cluster; 0: none has answered. Any thread may call
  * it. */
 uint64_t client_cluster(struct baton *b);

@@ -32,6 +32,7 @@ struct event_node {
     struct baton_event event;
     char *message;     /* NULL: empty, which is usual */
     struct stop *stop; /* of a BATON_LOST that a successor waits for */
+    bool repeats;      /* a grant that the program may have had to ignore */
     enum raw_type raw_type;
     /* By the client's clock; event.deadline_ms is computed when the event is
      * fetched. */

@@ -19,6 +19,9 @@
 #define END_REASON(name) PB__END_REASON__END_##name
 #define WIN_REASON(name) PB__WIN_REASON__WIN_##name
 
+/* The message of a grant that libbaton reports to a relay a second time. */
+#define GRANT_REPEATED "repeated"
+
 /* "token_revoked" */
 const char *end_reason_name(Pb__EndReason reason);
 /* The inverse; END_NONE for any other text, or NULL. */

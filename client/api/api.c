@@ -314,6 +314,13 @@ void client_share(struct baton *b)
     (void)pthread_mutex_unlock(&b->lock);
 }
 
+void client_repeat_grants(struct baton *b)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    b->repeats_grants = true;
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
 void client_route(struct baton *b, struct route *out)
 {
     (void)pthread_mutex_lock(&b->lock);

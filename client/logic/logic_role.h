@@ -42,8 +42,9 @@ struct client_role {
     uint64_t last_epoch; /* highest one granted so far; older news is ignored */
     uint64_t told_epoch; /* last one reported to the program */
     uint64_t offer;      /* a pending offer to us */
-    bool idle;           /* the last grant is no right to work */
-    bool yielding;       /* we were asked to hand over */
+    uint32_t state_bytes; /* that came with the last grant */
+    bool idle;            /* the last grant is no right to work */
+    bool yielding;        /* we were asked to hand over */
     /* The program knows that it leads, and not yet that this ended. */
     bool told;
     bool grant_fetched; /* the last BATON_GRANTED reached the program */

@@ -169,6 +169,7 @@ void news_apply(struct baton *b, struct own_session *m, struct news news)
         role_news(r, news.what, news.epoch, b->leads && !news.waits);
     if (news.what == ROLE_NEWS_GRANTED && news.epoch == r->epoch) {
         r->idle = news.idle;
+        r->state_bytes = news.state_bytes;
     }
     count_told(&b->own, told, r->told);
     news_seat(&b->own, m, news.group, role);

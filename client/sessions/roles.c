@@ -6,16 +6,23 @@
 #include "client/sessions/own_partitions.h"
 #include "domain/reasons.h"
 
-/* A later session's answer came first, and released this one's events. The
- * program didn't know the session then, so it gets the grants again. */
+/* The program didn't know the session when its events came, so it gets the
+ * grants again, with the predecessor's state. */
 static void grant_again(struct baton *b, const struct own_session *m)
 {
     for (int group = 0; m != NULL && group <= 1; group++) {
         const struct client_role *r = group ? &m->group : &m->device;
-        const struct news news = {.group = group, .epoch = r->epoch};
-        if (r->told) {
-            event_push(b, news_event(BATON_GRANTED, m, &news));
+        const struct news news = {
+            .group = group, .epoch = r->epoch, .state_bytes = r->state_bytes};
+        if (!r->told) {
+            continue;
         }
+        struct event_node *n = news_event(BATON_GRANTED, m, &news);
+        n->repeats = true;
+        if (b->repeats_grants) {
+            event_set_message(n, GRANT_REPEATED);
+        }
+        event_push(b, n);
     }
 }
 
@@ -58,6 +65,7 @@ void roles_opened(struct baton *b, uint64_t id)
     struct own_sessions *ms = &b->own;
     ASSERT(ms->opening_n > 0);
     ms->opening_n--;
+    /* A later session's answer came first, and released this one's events. */
     const struct own_session *late =
         id != 0 && id < ms->answered_max ? own_session_find(ms, id) : NULL;
     grant_again(b, late);
@@ -210,8 +218,11 @@ static void ask_session(struct baton *b, uint64_t session)
 
 void roles_attached(struct baton *b, uint64_t session)
 {
-    if (own_session_find(&b->own, session) == NULL) {
+    const struct own_session *known = own_session_find(&b->own, session);
+    if (known == NULL) {
         ask_session(b, session);
+    } else if (b->repeats_grants) {
+        grant_again(b, known);
     }
 }
 
@@ -453,7 +464,7 @@ bool roles_fetch(struct baton *b, struct event_node *n)
     if (!r->grant_fetched) {
         return false;
     }
-    if (r->told_epoch == e->epoch) {
+    if (r->told_epoch == e->epoch && !n->repeats) {
         e->state_bytes = 0;
     }
     r->told_epoch = e->epoch;

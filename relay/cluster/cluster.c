@@ -99,6 +99,7 @@ struct cluster *cluster_open(const struct cluster_options *options)
         return NULL;
     }
     arena_init(&c->arena, c->arena_memory, MAIL_ARENA);
+    client_repeat_grants(options->baton);
     return c;
 }
 

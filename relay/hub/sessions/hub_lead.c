@@ -276,6 +276,12 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     const Pb__Level level = level_of(e);
     struct lead *l = hub_lead_of(t, level);
+    /* After each ATTACH, libbaton repeats the session's grants, because the hub
+     * ignores them if they come before it knows the session's id. */
+    if (e->epoch <= max_u64(l->epoch, l->lost_epoch) && e->message != NULL &&
+        strcmp(e->message, GRANT_REPEATED) == 0) {
+        return;
+    }
     if (l->given_up && l->epoch == e->epoch) {
         l->role = BATON_ROLE_LEADER;
         return; /* a repeated event; the resignation is already on its way */

@@ -14,6 +14,7 @@
 #include "client/sessions/roles.h"
 #include "client/system.h"
 #include "client/watches/watches.h"
+#include "domain/reasons.h"
 #include "tests/unit/assert_stub.h"
 
 #define LEASE       7
@@ -488,6 +489,42 @@ static void nothing_of_a_session_before_its_answer(void **state)
     expect_nothing();
 }
 
+static void attached_here(uint64_t session)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    roles_attached(b, session);
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
+static void expect_grant(const char *message, uint32_t state_bytes)
+{
+    struct baton_event e;
+    assert_true(baton_poll(b, 0, &e));
+    assert_int_equal(e.type, BATON_GRANTED);
+    assert_string_equal(e.message, message);
+    assert_int_equal(e.state_bytes, state_bytes);
+}
+
+/* The relay has ignored the grant, because the answer to its open was lost. It
+ * then finds the session by its name. */
+static void an_attach_repeats_the_grant_for_a_relay(void **state)
+{
+    (void)state;
+    Pb__Event e = about(PB__EVENT_KIND__SESSION_OPENED, 10, 10);
+    tell(&e);
+    e = about(PB__EVENT_KIND__GRANTED, 11, 10);
+    e.state_bytes = 5;
+    tell(&e);
+    expect(BATON_ROLE, 10, 0);
+    expect_grant("", 5);
+    attached_here(10);
+    expect_nothing();
+    client_repeat_grants(b);
+    attached_here(10);
+    expect_grant(GRANT_REPEATED, 5);
+    expect_nothing();
+}
+
 /* A slow program gets the baton and loses it before it fetches any event.
  * on_lost reports the loss at once. The program must not receive the grant
  * afterwards, or it would lead under an old epoch. */
@@ -711,6 +748,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(nothing_of_a_session_before_its_answer),
+        WITH(an_attach_repeats_the_grant_for_a_relay),
         WITH(a_session_that_the_watch_skips_is_closed),
         WITH(a_session_that_the_watch_shows_later_stays),
         WITH(known_sessions_need_no_answer),

@@ -299,6 +299,26 @@ static void a_lasting_denial_ends_the_retries(void **state)
     assert_int_equal(k->calls[HUB_OPEN], opens_n);
 }
 
+/* Returns true if a repeated grant of the laptop's device reaches the page. */
+static bool repeat_is_granted(struct kit *k, uint64_t epoch)
+{
+    say_forget(k);
+    struct kit_news *n = kit_news(k, BATON_GRANTED);
+    n->e.session = SESSION;
+    n->e.epoch = epoch;
+    n->e.message = GRANT_REPEATED;
+    kit_wait(k, 20);
+    return strstr(((struct say *)k->arg)->text, "grant") != NULL;
+}
+
+static void a_repeated_grant_counts_only_if_it_is_news(void **state)
+{
+    struct kit *k = *state;
+    (void)leads(k);
+    assert_false(repeat_is_granted(k, 103));
+    assert_true(repeat_is_granted(k, 105));
+}
+
 static bool throttle_first_update(struct kit *k, const struct hub_call *call)
 {
     if (call->type != HUB_UPDATE || k->calls[HUB_UPDATE] > 1) {
@@ -344,6 +364,7 @@ int main(void)
         FLOW(a_conflict_of_a_retry_leaves_the_session),
         FLOW(a_denied_retry_leaves_no_session_behind),
         FLOW(a_lasting_denial_ends_the_retries),
+        FLOW(a_repeated_grant_counts_only_if_it_is_news),
         FLOW(a_throttled_update_waits_for_an_echo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
