@@ -361,11 +361,6 @@ void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms)
 
 /* --- time ----------------------------------------------------------------- */
 
-/* A tick that is this late shows that the relay was paused or overloaded. It
- * then reads its sockets for CATCH_UP_MS before it ends silent tabs. */
-#define STALL_MS    500
-#define CATCH_UP_MS 100
-
 /* Handles a connection's timer, and returns its extra work for
  * TICK_WORK_MAX. */
 static uint32_t serve_conn(struct hub *h, struct browser_conn *c)
@@ -378,10 +373,7 @@ static uint32_t serve_conn(struct hub *h, struct browser_conn *c)
 uint64_t hub_tick(struct hub *h, uint64_t now_ms)
 {
     h->now_ms = now_ms;
-    /* Under lasting overload, silent tabs must still end in between. */
-    if (now_ms > max_u64(h->next_tick_ms, h->caught_up_ms) + STALL_MS) {
-        h->caught_up_ms = now_ms + CATCH_UP_MS;
-    }
+    hub_stall_note(h);
     struct heap_item timer;
     for (uint32_t work = 0;
          work < TICK_WORK_MAX && heap_take(&h->timers, now_ms, &timer);

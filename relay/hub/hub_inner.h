@@ -12,6 +12,12 @@
 #include "relay/hub/sessions/hub_capabilities.h"
 #include "relay/hub/sessions/hub_slot.h"
 
+/* --- hub_stall.c ---------------------------------------------------------- */
+/* Call it at the start of each tick. */
+void hub_stall_note(struct hub *h);
+/* Returns how much of the relay's last stall lies after since_ms. */
+uint64_t hub_stalled_ms(const struct hub *h, uint64_t since_ms);
+
 /* --- hub_conn.c ----------------------------------------------------------- */
 /* Creates a connection. `member` is NULL for a browser's real connection. A
  * device's membership in a room gets a further, *inner* connection

@@ -276,6 +276,11 @@ struct hub {
     /* After a stall of the relay itself, echoes may wait in the sockets. No
      * client counts as silent before this time. */
     uint64_t caught_up_ms;
+    /* The last time that the relay was paused or overloaded. */
+    struct {
+        uint64_t from_ms;
+        uint64_t to_ms;
+    } stall;
 
     /* The id of the relay's lease, which is also its address for mail; 0:
      * none. */

@@ -64,6 +64,14 @@ static struct latency_sample sample_since(const struct hub *h,
                                                     : h->o.timeout_ms};
 }
 
+/* The same without the relay's own stall, for which no tab may be demoted. */
+static struct latency_sample client_sample_since(const struct hub *h,
+                                                 const struct browser_conn *c,
+                                                 uint64_t sent_ms)
+{
+    return sample_since(h, c, sent_ms + hub_stalled_ms(h, sent_ms));
+}
+
 /* A client sends its hello when it learns that the connection is open, so the
  * hello takes a round trip. */
 void hub_rtt_hello(const struct hub *h, struct browser_conn *c)
@@ -72,7 +80,7 @@ void hub_rtt_hello(const struct hub *h, struct browser_conn *c)
         c->latency = c->member->outer->latency;
         return;
     }
-    const struct latency_sample s = sample_since(h, c, c->heard_ms);
+    const struct latency_sample s = client_sample_since(h, c, c->heard_ms);
     /* By HTTP, a ping may wait for the next read, and its echo for the answer
      * to the previous write. */
     const bool by_http = c->transport == PB__TRANSPORT__TRANSPORT_HTTP;
@@ -185,7 +193,7 @@ struct latency_sample hub_rtt_conn_echoed(struct hub *h, struct browser_conn *c,
     if (seq > c->echoed) {
         measure_conn(h, c, seq);
     }
-    return sample_since(h, c, hub_ping_sent_by_ms(h, c, seq));
+    return client_sample_since(h, c, hub_ping_sent_by_ms(h, c, seq));
 }
 
 bool hub_rtt_tab_echoed(struct hub *h, struct tab *t,

@@ -130,6 +130,9 @@ hub_conn kit_hello(struct kit *k, const struct kit_hello *hello)
 {
     hub_conn c = hub_connect(k->hub, k->now_ms);
     ASSERT(c != 0);
+    if (k->before_hello != NULL) {
+        k->before_hello(k);
+    }
     uint8_t secret[BATON_SECRET_BYTES];
     kit_secret(hello->tab == NULL ? "" : hello->tab, secret);
     Pb__TabOpen open = PB__TAB_OPEN__INIT;

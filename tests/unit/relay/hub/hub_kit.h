@@ -100,7 +100,9 @@ struct kit {
     /* Sees each call first. True: it has taken the call. NULL: none. */
     bool (*on_call)(struct kit *k, const struct hub_call *call);
     void *arg;
-    struct shelf *shelf;  /* shared data (hub_shelf.h); NULL: none */
+    struct shelf *shelf; /* shared data (hub_shelf.h); NULL: none */
+    /* Runs between a connection's start and its hello. NULL: nothing does. */
+    void (*before_hello)(struct kit *k);
     hub_conn stuck;       /* this client doesn't read; 0: all do */
     uint64_t features;    /* in hellos */
     const char *user;     /* in hellos; NULL: none */

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "relay/hub/hub_inner.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_cluster.h"
 #include "tests/unit/relay/hub/hub_news.h"
@@ -319,6 +320,42 @@ static void a_repeated_grant_counts_only_if_it_is_news(void **state)
     assert_true(repeat_is_granted(k, 105));
 }
 
+static void travel_slowly(struct kit *k)
+{
+    kit_wait(k, 6000);
+}
+
+static void stall(struct kit *k)
+{
+    kit_turn(k);
+    k->now_ms += 6000;
+}
+
+static void stall_and_tick(struct kit *k)
+{
+    stall(k);
+    kit_turn(k);
+}
+
+/* Returns true if a tab counts as slow after its hello has been delayed. */
+static bool hello_is_slow(struct kit *k, void (*delay)(struct kit *k))
+{
+    k->before_hello = delay;
+    const hub_conn c = kit_hello(k, &laptop);
+    const bool slow =
+        hub_tab_of(hub_conn_of(k->hub, c), 1)->liveness.rtt_ms >= 2000;
+    hub_disconnect(k->hub, c, k->now_ms);
+    kit_wait(k, 30000);
+    return slow;
+}
+
+static void the_relay_s_own_stall_makes_no_tab_slow(void **state)
+{
+    assert_true(hello_is_slow(*state, travel_slowly));
+    assert_false(hello_is_slow(*state, stall));
+    assert_false(hello_is_slow(*state, stall_and_tick));
+}
+
 static bool throttle_first_update(struct kit *k, const struct hub_call *call)
 {
     if (call->type != HUB_UPDATE || k->calls[HUB_UPDATE] > 1) {
@@ -365,6 +402,7 @@ int main(void)
         FLOW(a_denied_retry_leaves_no_session_behind),
         FLOW(a_lasting_denial_ends_the_retries),
         FLOW(a_repeated_grant_counts_only_if_it_is_news),
+        FLOW(the_relay_s_own_stall_makes_no_tab_slow),
         FLOW(a_throttled_update_waits_for_an_echo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

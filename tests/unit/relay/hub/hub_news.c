@@ -166,7 +166,7 @@ static void give(struct kit *k, struct kit_news *n)
     n->e.scope = n->scope;
     n->e.device = n->device;
     n->e.tab = n->tab;
-    n->e.message = "";
+    n->e.message = n->e.message != NULL ? n->e.message : "";
     n->e.kind = n->idle ? "IDLE" : "";
     n->e.json = "";
     n->e.reply = n->e.type == BATON_DONE ? &n->reply : NULL;
