@@ -403,24 +403,19 @@ static void check_ack(struct sim_node *n, raft_index index)
 }
 
 /* A simulated disk with short reads splits a catch-up into a frame for each
- * entry. L10 counts those frames as one append, so it also skips one answer to
- * each, which may be a rejection if the frames were reordered. */
+ * entry. L10 doesn't count those and their answers, which can't repeat. */
 static bool continues_split_append(struct sim_node *n, raft_id to,
                                    const Pb__PeerFrame *f)
 {
-    struct sim_budget *b = &n->frames[to];
-    if (f->type == RAFT_APPEND_REPLY && b->pieces > 0) {
-        b->pieces--;
-        return true;
-    }
-    if (n->world->options.read_bytes == 0 || f->type != RAFT_APPEND ||
-        f->n_entries == 0) {
+    const bool appends = f->type == RAFT_APPEND && f->n_entries > 0;
+    if (n->world->options.read_bytes == 0 ||
+        !(appends || (f->type == RAFT_APPEND_REPLY && f->success))) {
         return false;
     }
-    const bool continues = f->index == b->index;
-    b->index = f->index + f->n_entries;
-    n->world->nodes[to].frames[n->id].pieces += continues;
-    n->world->coverage.excused_append_split += continues;
+    const raft_index before = n->frames[to].index;
+    n->frames[to].index = f->index + f->n_entries;
+    const bool continues = appends ? f->index == before : f->index > before;
+    n->world->coverage.excused_append_split += continues && appends;
     return continues;
 }
 

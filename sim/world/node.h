@@ -37,8 +37,7 @@ struct sim_budget {
     uint64_t forgiven; /* all events beyond the limit: answers to a burst */
     uint64_t waited;   /* frames from that node that waited during a pause */
     uint64_t held;     /* the most answers that waited for the disk */
-    raft_index index;  /* the end of the last append */
-    uint64_t pieces;   /* uncounted appends from that node, not yet answered */
+    raft_index index;  /* the end of the last append or acknowledgement */
 };
 
 /* When a machine loses power: now, or at its next write, with the named effect
