@@ -35,6 +35,7 @@
  *   frames out  hub_queue.c, then hub_output.c
  *   calls       hub_call.c, then hub_dispatch.c, which also routes answers
  *   events      hub_watch.c; hub_stale.c notices a silent cluster
+ *   time        hub.c runs the timers; hub_stall.c notices a paused relay
  *   objects     hub_state.h and hub_group.h
  *
  * The files never call each other in a circle (tests/directions.py). */
