@@ -439,7 +439,9 @@ void sim_net_narrow(struct sim_net *net, uint32_t from, uint32_t to,
         w->released_n++;
         net->stats.released++;
     }
-    next_out(net, w);
+    if (rate != 0) {
+        next_out(net, w);
+    }
 }
 
 uint64_t sim_net_rate(const struct sim_net *net, uint32_t from, uint32_t to)
