@@ -6,7 +6,8 @@ import signal
 import subprocess
 
 from gateway import Gateway
-from lab import BIN, Lab, Relay, clean_environment, equal, run, until
+from lab import (BIN, Lab, Relay, await_log, clean_environment, equal, run,
+                 until)
 from manual_blocks import blocks
 
 
@@ -98,7 +99,7 @@ def the_log_level_changes_until_a_restart(lab):
           'debug until the node restarts; it was info\n')
     lab.baton(cluster, 'status')
     until('a line for debugging', lambda: ' debug node=1 request ' in node.said())
-    assert 'log_level_set level=debug before=info' in node.said()
+    await_log(node.process, 'log_level_set level=debug before=info')
     equal('JSON', json.loads(admin(node.data, '--json', 'log-level', 'warn')),
           {'level': 'warn', 'before': 'debug'})
     node.kill()

@@ -8,7 +8,7 @@ import signal
 import stat
 
 from disk import Disk
-from lab import Relay, equal, path_of, run, until
+from lab import Relay, await_log, equal, path_of, run, until
 from offline import batond, flags, restore, says
 
 OURS = re.compile(r'lab-node\d-\d{6}-\d{8}T\d{6}Z\.snap')
@@ -70,7 +70,7 @@ def each_node_saves_and_keeps_its_own(lab):
         event = ('node:%d' % node.id,
                  'backup %s saved at revision %d' % (one.file, one.revision))
         until('the event', lambda event=event: event in texts())
-        says(node.said(), 'backup_saved file=' + one.file)
+        await_log(node.process, 'backup_saved file=' + one.file)
         assert node.metrics()['baton_backup_last_success_timestamp_seconds'] \
             >= one.saved_ms // 1000
     says(lab.plain(cluster, 'status')[0], 'backup of node 2: lab-node2-')
@@ -114,7 +114,7 @@ def a_restart_keeps_the_schedule(lab):
                             os.path.join(folder, damaged)), first.bytes - 1)
     node.start()
     backup(node, 'a new one', lambda one: serial(one.file) == 3)
-    says(node.said(), 'backup_failed', damaged + ' is damaged')
+    await_log(node.process, 'backup_failed', damaged + ' is damaged')
 
 
 def waits_for(disk, node):
@@ -133,7 +133,7 @@ def a_failure_is_reported_and_harms_nothing(lab):
         env=dict(disk.env, DISK_ONLY=os.path.realpath(folder)))
     says(backup(node, 'a failure', lambda one: one.error).error,
          folder, 'No such file')
-    says(node.said(), 'backup_failed')
+    await_log(node.process, 'backup_failed')
     says(lab.plain(cluster, 'status', '--wait', '10s')[0], 'none yet; FAILED')
     assert node.metrics()['baton_backup_failures_total'] > 0
     assert not os.path.exists(folder)

@@ -7,8 +7,8 @@ import subprocess
 import release
 import ws
 from gateway import Gateway
-from lab import (Cluster, Lab, clean_environment, equal, free_port, path_of,
-                 run, until)
+from lab import (Cluster, Lab, await_log, clean_environment, equal, free_port,
+                 path_of, run, until)
 from offline import recover, restore, says
 from tenants import VERBS, Client, Tenants, is_forbidden, ok
 
@@ -281,7 +281,7 @@ def relays_follow_without_a_restart(lab: Lab) -> None:
     late = Gateway(lab, first, 'late',
                    cluster_map='games=' + second.endpoints()).start()
     served_by(third, late, 'carol').close()
-    assert late.said('cluster_map_differs'), late.process.said()
+    await_log(late.process, 'cluster_map_differs')
     until('ready', lambda: late.get('/readyz')[2] == b'ok\n')
     first.nodes[1].kill()
     served_by(third, relay, 'dave').close()

@@ -19,7 +19,8 @@ import chart
 import dist
 import hosts
 import ws
-from lab import BIN, PATIENCE, Skip, clean_environment, equal, run, until
+from lab import (BIN, PATIENCE, Skip, await_log, clean_environment, equal, run,
+                 until)
 from wire import ROOT
 
 SPACE = None
@@ -264,7 +265,7 @@ def kubernetes_runs(lab):
     for pod in cluster.relays:
         pod.create(cluster.objects).wait('startup')
         assert pod.passes('liveness')
-        assert 'mesh_address=%s:7501 ' % pod.host.address in pod.process.said()
+        await_log(pod.process, 'mesh_address=%s:7501 ' % pod.host.address)
     leads_through(cluster.relays[0], '/etc/baton-secrets/keys.json')
     cluster.nodes[0].succeeds('baton', 'state', 'set', 'acme/bob', 'k', 'kept')
     cluster.replace_second_node()

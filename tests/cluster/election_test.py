@@ -5,7 +5,7 @@ import signal
 import time
 
 import wire
-from lab import Relay, equal, path_of, run, until
+from lab import Relay, await_log, equal, path_of, run, until
 from leases import let_a_lease_expire
 from load import Load
 
@@ -55,7 +55,8 @@ def killed_leader_is_missed_early(lab):
     followers = cluster.followers()
     old.kill()
     cluster.leader()
-    assert any('the stream to it broke' in node.said() for node in followers)
+    until('a follower logs the reason', lambda: any(
+        'the stream to it broke' in node.said() for node in followers))
 
 
 def kill_all_and_restart(lab):
@@ -264,7 +265,7 @@ def sigterm_hands_over(lab):
     others = cluster.followers()
     old.signal(signal.SIGTERM)
     equal('exit code', old.process.ended(), 0)
-    assert "at the leader's request" in cluster.leader(others).said()
+    await_log(cluster.leader(others).process, "at the leader's request")
     for node in others:
         node.signal(signal.SIGTERM)
     for node in others:

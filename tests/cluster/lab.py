@@ -108,6 +108,15 @@ class Process:
             return file.read().decode('utf-8', 'replace')
 
 
+def await_log(process, *parts):
+    """Waits until a running process has logged all parts. Nodes and relays
+    write their logs in a separate thread, so a line can appear after the
+    answer or metric that belongs to it."""
+    for part in parts:
+        until('%r in the log of %s' % (part, process.name),
+              lambda part=part: part in process.said())
+
+
 class Node:
     """A batond process with its data and its ports. `host`: its network
     namespace (tests/fault/hosts.py)."""

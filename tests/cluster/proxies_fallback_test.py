@@ -128,7 +128,8 @@ def a_link_leaves_a_relay_that_ends(lab: Lab) -> None:
         until('it knows the others', lambda r=relay: r.metric('peers') == 2)
     pages(lab, 'stop', 'wss://%s/ws' % proxy.address, relays[0],
           *(str(relay.process.pid) for relay in relays))
-    stopped = [relay for relay in relays if relay.said(' draining ')]
+    stopped = until('a relay drains', lambda: [
+        relay for relay in relays if relay.said(' draining ')])
     equal('exit codes', [relay.process.ended() for relay in stopped], [0])
 
 

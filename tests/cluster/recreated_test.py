@@ -7,7 +7,7 @@ from typing import Any
 
 import ws
 from gateway import Gateway, Pair
-from lab import Cluster, Lab, Node, Relay, equal, run, until
+from lab import Cluster, Lab, Node, Relay, await_log, equal, run, until
 from members import add, newcomer
 from offline import restore
 from shared_data import cursor_of, join, keep
@@ -184,7 +184,7 @@ def the_identity_outlasts_its_nodes(lab: Lab) -> None:
     added = newcomer(lab, cluster, 4).start()
     add(lab, cluster, added, founders)
     equal('after the catch-up', identity(cluster), first)
-    assert 'snapshot_installed' in added.said()
+    await_log(added.process, 'snapshot_installed')
     assert not relay.said('another cluster')
 
 

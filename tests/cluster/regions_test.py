@@ -2,7 +2,7 @@
 the highest leader-priority, but not at once, and not against an operator."""
 import signal
 
-from lab import equal, run, until
+from lab import await_log, equal, run, until
 from offline import batond, flags, says
 
 ELECTION_MS = 150
@@ -45,14 +45,17 @@ def leadership_returns_to_the_preferred_node(lab):
     lab.baton(cluster, 'state', 'set', 'acme/alice', 'theme', 'dark')
     near.start()
     leads(cluster, near)
-    assert near_line in second.said() + far.said()
+    until('the former leader logs it',
+          lambda: near_line in second.said() + far.said())
     # A lower bound, which a busy machine can't break.
     assert uptime_ms(near) >= (LOOKS - 1) * ELECTION_MS
 
     status = until('the transfer', lambda: transferred(cluster, far), 60)
     until('time for two hand-overs',
           lambda: uptime_ms(far) > status.uptime_ms + 3 * LOOKS * ELECTION_MS)
-    chosen = far.said().split('role=leader term=%d ' % status.term)[1]
+    elected = 'role=leader term=%d ' % status.term
+    await_log(far.process, elected)
+    chosen = far.said().split(elected)[1]
     assert 'leader_preferred' not in chosen.split(' role ')[0], chosen
     if far.status().self.term == status.term:  # a busy machine may elect
         says(lab.plain(cluster, 'status')[0], 'leads by baton transfer')

@@ -11,7 +11,7 @@ import wire
 import ws
 from authority import Authority
 from gateway import Gateway
-from lab import BIN, clean_environment, equal, run, until
+from lab import BIN, await_log, clean_environment, equal, run, until
 from login_service import Login
 
 
@@ -147,9 +147,8 @@ def outlives_the_service(lab):
         until('it is counted', lambda count=number + 1: relay.metric(
             'keys_fetch_failed_total') == count)
         enters(relay, good, 'good-%d' % number)
-    assert relay.said('keys_not_fetched why="%s: HTTP status 500'
-                      % login.url), relay.process.said()
-    assert relay.said('has no keys'), relay.process.said()
+    await_log(relay.process, 'has no keys',
+              'keys_not_fetched why="%s: HTTP status 500' % login.url)
     login.reply = None
     until('it is asked again', lambda: relay.metric('keys') == 2, 30.0)
     enters(relay, newer, 'newer')

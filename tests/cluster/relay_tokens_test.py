@@ -8,7 +8,7 @@ import time
 
 import ws
 from gateway import SECRET, Gateway
-from lab import BIN, clean_environment, equal, run
+from lab import BIN, await_log, clean_environment, equal, run
 
 NOW = int(time.time())
 SETTINGS = {'audience': 'relay', 'issuer': 'https://login.example/',
@@ -125,7 +125,7 @@ def check_agrees_with_the_relay(lab):
             start, whole = (re.sub(r' \d+, the time', ' N, the time', text)
                             for text in (said.split(' ... ')[0], complaint))
             assert printed or start in whole, (what, said, complaint)
-    assert relay.said('token_refused claim='), relay.process.said()
+    await_log(relay.process, 'token_refused claim=')
     assert 'a/b' not in relay.process.said(), relay.process.said()
 
 

@@ -6,7 +6,7 @@ import shutil
 import signal
 import time
 
-from lab import Relay, equal, path_of, run, until
+from lab import Relay, await_log, equal, path_of, run, until
 from members import add, newcomer
 from net import Net
 from offline import generation_in, recover, restore, says
@@ -80,7 +80,8 @@ def a_story_outlasts_writes_and_every_node(lab):
         shutil.rmtree(node.data)
         node.start(join=1).status()
         lab.baton(cluster, 'member', 'replace', node.id)
-        assert 'timeline_copied' in node.said().split(' started ')[-1]
+        until('the copy is logged', lambda node=node: 'timeline_copied'
+              in node.said().split(' started ')[-1])
     old = list(cluster)
     fourth = newcomer(lab, cluster, 4).start()
     fourth.status()
@@ -101,7 +102,7 @@ def a_replacement_waits_for_the_copy(lab):
     lab.baton(cluster, 'member', 'replace', 1, '--client', new.client,
               nodes=[old])
     old.kill()
-    assert 'timeline_copied from=1 ' in new.said(), new.said()
+    await_log(new.process, 'timeline_copied from=1 ')
     remembers(new, 'alice')
 
 
