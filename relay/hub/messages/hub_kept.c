@@ -181,17 +181,24 @@ static void deliver_to_group(struct hub *h, struct hub_group *g,
 
 /* --- one page ------------------------------------------------------------- */
 
-/* Reports a gap before the page's messages, in three cases: the missed messages
- * can't be read; the cursor is ahead of the cluster, as after a restore; or the
+void hub_kept_refused(struct hub *h, struct browser_conn *c)
+{
+    if (!c->kept.caught_up && conn_ordinary_tabs(c) > 0) {
+        c->kept.caught_up = true;
+        send_cursor(h, c, true, false);
+        send_cursor(h, c, false, true);
+    }
+}
+
+/* Reports a gap before the page's messages, in three cases: the cluster keeps
+ * no messages; the cursor is ahead of the cluster, as after a restore; or the
  * cluster has dropped messages after the cursor. */
 static void begin_page(struct hub *h, struct browser_conn *c,
                        const Pb__SharedResult *page)
 {
     struct catchup_cursor *cursor = &c->kept.at;
     if (page == NULL) {
-        if (!c->kept.caught_up) {
-            send_cursor(h, c, true, false);
-        }
+        hub_kept_refused(h, c);
     } else if (cursor->revision > page->revision) {
         cursor->revision = page->revision;
         cursor->behind = true;

@@ -163,10 +163,12 @@ void hub_deferred_fini(struct browser_conn *c);
  * hello stays if it belongs to this cluster. */
 void hub_kept_start(struct hub *h, struct browser_conn *c);
 /* Delivers the result of a catch-up read to the connections that it was made
- * for. `page` is NULL if the cluster has refused the read for good, for example
- * because it is too old to keep messages. */
+ * for. `page` is NULL if the cluster is too old to keep messages. */
 void hub_kept_page(struct hub *h, struct hub_group *g,
                    const Pb__SharedResult *page);
+/* The cluster has refused the connection's read, perhaps for a long time. A
+ * client that still waits for its missed messages gets a gap instead. */
+void hub_kept_refused(struct hub *h, struct browser_conn *c);
 
 /* --- hub_copies.c --------------------------------------------------------- */
 /* Offers an early copy to the group's connections, here and at other relays. */

@@ -426,7 +426,18 @@ static struct catchup_cursor *cursor_in_read(struct browser_conn *c,
     return cursor != NULL && cursor->in_read ? cursor : NULL;
 }
 
-/* The group's read counts as pending during the delay, so that new events don't
+static void report_refusal(struct hub *h, struct browser_conn *c,
+                           enum catchup_kind kind, const struct baton_reply *r)
+{
+    if (kind != CATCHUP_KEPT) {
+        send_map_refusal(h, c, r);
+    } else if (may_get_data(h, c)) {
+        hub_kept_refused(h, c);
+    }
+}
+
+/* The cursors stay behind, so that no early copy overtakes an unread message.
+ * The group's read counts as pending during the delay, so that new events don't
  * start a second read. */
 static void retry_read(struct hub *h, const struct pending_call *call,
                        const struct baton_reply *r)
@@ -439,7 +450,7 @@ static void retry_read(struct hub *h, const struct pending_call *call,
             leave_read(cursor);
         }
         if (cursor != NULL && !temporary) {
-            send_map_refusal(h, c, r);
+            report_refusal(h, c, call->catchup, r);
         }
     }
     const uint32_t retry_ms = h->stale ? RETRY_STALE_MS : RETRY_MS;
@@ -468,10 +479,10 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
             min_u64(group_revision(group->cached), call->read_since - 1);
         page = &rewind_page;
     }
-    /* A refused read of kept messages isn't retried. hub_kept_page() reports a
-     * gap to the clients that wait for missed messages. */
-    if (page == NULL &&
-        (call->catchup != CATCHUP_KEPT || status_is_temporary(r->status))) {
+    /* A cluster that is too old to keep messages has none to wait for. */
+    const bool keeps_nothing =
+        call->catchup == CATCHUP_KEPT && r->status == BATON_UNSUPPORTED;
+    if (page == NULL && !keeps_nothing) {
         retry_read(h, call, r);
         return;
     }

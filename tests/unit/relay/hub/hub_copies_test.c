@@ -100,6 +100,39 @@ static void a_copy_doesnt_pass_a_message_that_the_receiver_lacks(void **state)
     }
 }
 
+/* Access control refuses the read of the message that the phone has missed. */
+static void return_without_access(struct kit *k)
+{
+    const uint64_t cursor = k->revision;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    send_to(k, 1, "");
+    k->shelf->refusal = BATON_NOT_ALLOWED;
+    phone_returns(k, cursor);
+    assert_non_null(strstr(((struct say *)k->arg)->text, "2: cursor gap\n"));
+    say_forget(k);
+}
+
+static void a_copy_doesnt_pass_a_message_whose_read_was_refused(void **state)
+{
+    struct kit *k = *state;
+    return_without_access(k);
+    k->shelf->refusal = BATON_NO_QUORUM;
+    send_to(k, 2, "");
+    kit_wait(k, 3000);
+    say_expect(k, "");
+}
+
+static void a_refused_read_is_repeated(void **state)
+{
+    struct kit *k = *state;
+    return_without_access(k);
+    kit_wait(k, 6000);
+    say_expect(k, "");
+    k->shelf->refusal = BATON_OK;
+    kit_wait(k, 6000);
+    say_expect(k, "2: delivery from laptop/mail to 1: 1 kept\n");
+}
+
 static void a_receiver_that_reconnects_gets_the_copies_again(void **state)
 {
     struct kit *k = *state;
@@ -737,6 +770,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_the_cluster_confirms_a_message),
         TEST(a_copy_doesnt_pass_a_message_that_the_receiver_lacks),
+        TEST(a_copy_doesnt_pass_a_message_whose_read_was_refused),
+        TEST(a_refused_read_is_repeated),
         TEST(a_receiver_that_reconnects_gets_the_copies_again),
         TEST(a_sender_without_a_session_says_what_came_before),
         TEST(copies_continue_if_both_return_to_this_relay),
