@@ -17,6 +17,7 @@
 #include "sim/lmdb/model.h"
 #include "sim/lmdb/pilot.h"
 #include "sim/lmdb/wrap.h"
+#include "sim/world/overload.h"
 #include "sim/world/world.h"
 #include "store/store_inner.h"
 
@@ -410,11 +411,16 @@ static void run(struct lmdb *l, struct pilot *p)
     follow(l);
 }
 
+static bool is_slow(const struct lmdb *l)
+{
+    return l->lags && !overload_awaits_store(sim_world_now());
+}
+
 /* A slow writer ends its transaction when somebody needs that, or much later.
  * Until then, the journal fills up. */
 static bool takes_its_time(struct lmdb *l)
 {
-    return l->lags && l->next == &l->threads[WRITER] &&
+    return is_slow(l) && l->next == &l->threads[WRITER] &&
            l->real->asked.first == NULL && !l->real->syncer_waits &&
            sim_chance(&l->random, 970);
 }
@@ -435,7 +441,7 @@ uint32_t sim_store_begin(struct store *s)
     for (uint32_t i = 0; i < THREADS; i++) {
         struct pilot *p = &l->threads[i];
         if (p->state == PILOT_WRITES &&
-            (++writes == 1 || sim_chance(&l->random, l->lags ? 970 : 500))) {
+            (++writes == 1 || sim_chance(&l->random, is_slow(l) ? 970 : 500))) {
             l->next = p;
         }
     }

@@ -1,6 +1,7 @@
 #include "sim/world/overload.h"
 
 #include "node/node_state.h"
+#include "sim/rules/oracle.h"
 #include "sim/world/peek.h"
 
 #define FIELD_ID 2u /* of a ClientRequest */
@@ -33,4 +34,12 @@ bool overload_refuses(struct sim_node *n, const struct transport_input *input)
     answer_refuse(n->real, input->conn, peek_value(input->body, FIELD_ID),
                   (struct refusal){BATON_BUSY, REASON_DISK_BEHIND, 0});
     return true;
+}
+
+bool overload_awaits_store(struct sim_world *w)
+{
+    const struct sim_node *leader = sim_world_leader(w);
+    return leader != NULL && oracle_well_us(w) <= w->now_us &&
+           node_queue_store_lags(leader->real) &&
+           leader->real->queues.rings[QUEUE_COMMANDS].items_n > 0;
 }

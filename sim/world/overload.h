@@ -12,5 +12,8 @@ void overload_shrink(const struct sim_options *o, struct node_options *out);
  * if its queue were full, including retries of commands that took effect. Call
  * it within a turn. True: the input was answered, and must be dropped. */
 bool overload_refuses(struct sim_node *n, const struct transport_input *input);
+/* True if the leader holds back commands because a store lags, while no fault
+ * is active. A simulated slow writer must then catch up, as it is a fault. */
+bool overload_awaits_store(struct sim_world *w);
 
 #endif
