@@ -14,6 +14,25 @@
  * even if its stream is open: a machine that loses power closes none. */
 #define SILENT_ELECTIONS 4u
 
+/* A read can't be cancelled, so its result may arrive after the next attempt to
+ * the same peer has begun. Each read therefore has a tag of its own. */
+static uint64_t new_tag(struct node *n, enum read_tag kind)
+{
+    return TAG(kind, ++n->snapshots.reads_n);
+}
+
+/* Returns the peer that waits for this read; NULL if it was abandoned. */
+static struct catchup *reader_of(struct node *n, uint64_t tag)
+{
+    for (uint32_t i = 0; i < countof(n->catchups); i++) {
+        struct catchup *c = &n->catchups[i];
+        if (c->log_read == tag || c->rows_read == tag) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
 /* --- sending the log ------------------------------------------------------ */
 
 static void log_entry_of(const struct store_entry *e, Pb__LogEntry *out)
@@ -80,9 +99,9 @@ static void send_from_memory(struct node *n, const struct raft_message *m)
 static void read_more(struct node *n, struct catchup *c)
 {
     const struct raft_message *m = &c->queue[c->head];
-    c->reading = true;
-    store_read_log(n->store, TAG(TAG_PEER_LOG, c->node), c->next,
-                   m->index + m->entries_n, PART_BYTES);
+    c->log_read = new_tag(n, TAG_PEER_LOG);
+    store_read_log(n->store, c->log_read, c->next, m->index + m->entries_n,
+                   PART_BYTES);
 }
 
 /* True if memory has the entries and the chain hash before them, which the
@@ -171,11 +190,12 @@ static void send_records(struct node *n, struct catchup *c,
 
 void node_catchup_read(struct node *n, const struct store_event *event)
 {
-    struct catchup *c = node_catchup(n, (raft_id)TAG_ID(event->tag));
-    if (c == NULL || !c->reading || c->n == 0) {
+    struct catchup *c = reader_of(n, event->tag);
+    if (c == NULL) {
         return;
     }
-    c->reading = false;
+    ASSERT(c->n > 0);
+    c->log_read = 0;
     const struct raft_message *m = &c->queue[c->head];
     /* The log may have been trimmed during the read. */
     bool stale = m->term != raft_term_now(n->raft) || event->gone ||
@@ -208,7 +228,7 @@ void node_catchup_reset(struct node *n, raft_id node)
     struct catchup *c = node_catchup(n, node);
     if (c != NULL) {
         c->n = 0;
-        c->reading = false;
+        c->log_read = 0;
     }
 }
 
@@ -275,7 +295,7 @@ void node_snapshot_start(struct node *n, raft_id node)
         return; /* the core asks again */
     }
     c->snapshot = true;
-    c->snapshot_reading = false;
+    c->rows_read = 0;
     c->checkpoint = *node_checkpoint_offered(n);
     n->snapshots.sending = true;
     n->snapshots.until_ms = n->now_ms + PIN_MS;
@@ -291,7 +311,7 @@ static void end_snapshot(struct node *n, struct catchup *c, bool ok)
     node_log(n, ok ? 2 : 1, "snapshot_%s to=%u index=%llu",
              ok ? "sent" : "given_up", c->node, (unsigned long long)index);
     c->snapshot = false;
-    c->snapshot_reading = false;
+    c->rows_read = 0;
     if (ok) {
         c->loads_until_ms = 0;
         c->log_until_ms = n->now_ms + PIN_MS;
@@ -358,7 +378,7 @@ void node_snapshot_tick(struct node *n)
             n->now_ms > n->snapshots.until_ms || !c->up ||
             is_silent(n, c->node)) {
             end_snapshot(n, c, false);
-        } else if (!c->snapshot_reading &&
+        } else if (c->rows_read == 0 &&
                    n->now_ms > c->acked_ms + 2 * n->options.election_ms) {
             send_begin(n, c);
             sending = true;
@@ -372,7 +392,7 @@ void node_snapshot_tick(struct node *n)
 void node_snapshot_ack(struct node *n, raft_id from, const Pb__PeerFrame *frame)
 {
     struct catchup *c = node_catchup(n, from);
-    if (c == NULL || !c->snapshot || c->snapshot_reading) {
+    if (c == NULL || !c->snapshot || c->rows_read != 0) {
         return;
     }
     if (frame->type == RAFT_SNAPSHOT_REPLY) {
@@ -393,18 +413,19 @@ void node_snapshot_ack(struct node *n, raft_id from, const Pb__PeerFrame *frame)
     c->acked_ms = n->now_ms;
     /* The receiver makes progress: keep the checkpoint. */
     n->snapshots.until_ms = n->now_ms + PIN_MS;
-    c->snapshot_reading = true;
-    store_read_rows(n->store, TAG(TAG_PEER_ROWS, from), c->checkpoint.pos.index,
+    c->rows_read = new_tag(n, TAG_PEER_ROWS);
+    store_read_rows(n->store, c->rows_read, c->checkpoint.pos.index,
                     (struct bytes){c->last_key, c->last_key_n}, PART_BYTES);
 }
 
 void node_snapshot_rows(struct node *n, const struct store_event *event)
 {
-    struct catchup *c = node_catchup(n, (raft_id)TAG_ID(event->tag));
-    if (c == NULL || !c->snapshot || !c->snapshot_reading) {
+    struct catchup *c = reader_of(n, event->tag);
+    if (c == NULL) {
         return;
     }
-    c->snapshot_reading = false;
+    ASSERT(c->snapshot);
+    c->rows_read = 0;
     if (event->gone || raft_role_now(n->raft) != RAFT_LEADER) {
         end_snapshot(n, c, false);
         return;

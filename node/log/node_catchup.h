@@ -18,6 +18,7 @@
 struct snapshots {
     bool sending; /* pins the store's rows */
     uint64_t until_ms;
+    uint64_t reads_n; /* of log or rows for peers, to number their tags */
 };
 
 /* True while one is sent to any peer, or saved by a client. */

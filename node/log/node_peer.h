@@ -26,10 +26,10 @@ struct catchup {
     uint32_t n;
     /* the first message in the queue continues at this entry */
     raft_index next;
-    bool reading;
+    uint64_t log_read; /* the tag of the awaited read; 0: none */
     /* A snapshot being sent to it. */
     bool snapshot;
-    bool snapshot_reading;
+    uint64_t rows_read; /* like `log_read` */
     /* `config` isn't kept here: see node_checkpoint_offered() */
     struct store_checkpoint checkpoint;
     uint8_t last_key[64];
