@@ -9,6 +9,7 @@
  * before the first group whose data is newer than the Forget.
  *
  * The user's writes and kept messages that are still in flight are refused.
+ * Their dedup records stay, so a retry of an applied write remains a repeat.
  * Relays drop the user from presence within seconds, but a member who resumes
  * from an earlier revision may still hear that the user led or left. */
 #ifndef SESSION_SHARED_MEMBERS_H

@@ -70,20 +70,25 @@ static uint64_t namespace_forgotten_at(const struct apply *a, struct bytes name)
                : forgotten_at(a->r, digest_of(a, name, (struct bytes){0}));
 }
 
-/* Returns the revision of the last Forget that covers the write: that of its
- * group, its namespace, or the room member who sent it. */
+/* Returns the revision of the last Forget of the write's group or namespace. */
 static uint64_t write_forgotten_at(const struct apply *a,
                                    const struct ordered_write *w,
                                    struct short_digest group)
 {
-    const struct bytes namespace_name = w->place->namespace_name;
-    const uint64_t revision = max_u64(
-        forgotten_at(a->r, group), namespace_forgotten_at(a, namespace_name));
+    return max_u64(forgotten_at(a->r, group),
+                   namespace_forgotten_at(a, w->place->namespace_name));
+}
+
+/* The same for the room member who sent the write. That Forget voids no dedup
+ * record, because the member's values stay in the room. */
+static uint64_t member_forgotten_at(const struct apply *a,
+                                    const struct ordered_write *w)
+{
     if (w->member.n == 0 || a->version < COMMAND_VERSION_MEMBER_FORGET) {
-        return revision;
+        return 0;
     }
-    return max_u64(revision,
-                   forgotten_at(a->r, digest_of(a, namespace_name, w->member)));
+    return forgotten_at(a->r,
+                        digest_of(a, w->place->namespace_name, w->member));
 }
 
 /* Returns the dedup record if it is newer than that Forget; else NULL. */
@@ -235,11 +240,16 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     w->writer_name = name_of(head, w->order->writer);
     const struct shared_record *last = valid_dedup(
         r, find(r, DEDUP_WRITER, w->writer_name, group.rest), forgotten);
-    if (last != NULL) {
-        return admit_after(a, w->order, last);
+    if (last != NULL && !admit_after(a, w->order, last)) {
+        return false;
     }
-    return waited_at(a, w->order,
-                     max_u64(forgotten, r->shared.dedups_horizon)) ||
+    /* Unless the writer's record is newer than each Forget, only `since` can
+     * show that the write isn't from before one. */
+    const uint64_t erased = max_u64(forgotten, member_forgotten_at(a, w));
+    if (last != NULL && last->born > erased) {
+        return true;
+    }
+    return waited_at(a, w->order, max_u64(erased, r->shared.dedups_horizon)) ||
            refuse_late(a);
 }
 
