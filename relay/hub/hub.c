@@ -200,6 +200,7 @@ void hub_close(struct hub *h)
     resource_fini(&h->direct_bytes);
     map_fini(&h->devices);
     map_fini(&h->sessions.by_id);
+    map_fini(&h->sessions.give_ups);
     map_fini(&h->watches);
     map_fini(&h->device_keys);
     map_fini(&h->messages.subscriptions);

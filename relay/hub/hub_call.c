@@ -50,6 +50,9 @@ static struct pending_call *copy_call(struct hub *h,
     }
     h->tag++;
     copy->tag = h->tag;
+    if (hub_call_gives_up(copy)) {
+        map_put(&h->sessions.give_ups, copy->session, copy);
+    }
     return copy;
 }
 
@@ -170,6 +173,9 @@ void hub_call_end(struct hub *h, const struct pending_call *c)
 {
     struct user_calls *user = user_of(h, c);
     ASSERT(user->out > 0);
+    if (hub_call_gives_up(c)) {
+        (void)map_take(&h->sessions.give_ups, c->session, c);
+    }
     user->out--;
     h->classes[c->class].out--;
     h->classes[c->class].out_bytes -= c->write_bytes;

@@ -158,6 +158,11 @@ void hub_call_end(struct hub *h, const struct pending_call *c);
  * first writes needn't wait. */
 bool hub_call_has_spare(const struct hub *h, const struct hub_group *g,
                         uint32_t write_bytes);
+/* True for a YIELD or RESIGN, by which a session gives up a baton. */
+static inline bool hub_call_gives_up(const struct pending_call *c)
+{
+    return c->type == HUB_YIELD || c->type == HUB_RESIGN;
+}
 /* Returns a call about the tab's scope at `level`, for the caller to complete
  * and queue. */
 struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,

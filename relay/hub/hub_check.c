@@ -42,8 +42,9 @@ static void check_tab(const struct hub *h, const struct tab *t)
     const struct user_calls *session_calls =
         &t->conn_group->calls[CALLS_SESSIONS - 1];
     /* A user with a queued call waits for a turn, or is at the limit. */
-    ASSERT_IMPLIES(t->call.queued, session_calls->position != 0 ||
-                                       session_calls->out == USER_JOBS_OUT_MAX);
+    ASSERT_IMPLIES(t->call.queued && !t->call.delayed,
+                   session_calls->position != 0 ||
+                       session_calls->out == USER_JOBS_OUT_MAX);
     if (t->call.tag != 0) {
         const struct pending_call *c = map_get(&h->calls, t->call.tag);
         ASSERT(c != NULL && c->tab == t);

@@ -13,6 +13,8 @@
 /* The longest wait between two probes (the single calls that try a failing
  * cluster), so that tabs get their sessions soon after an outage. */
 #define PROBE_MAX_MS 2000
+/* How often an ATTACH checks whether it must still wait (see must_wait()). */
+#define ATTACH_AGAIN_MS 20
 
 /* True if a read is for one member's rights in a room. A catch-up read serves
  * the whole group, and so names no connection. */
@@ -161,6 +163,17 @@ static ProtobufCMessage *shared_begin(struct hub *h, struct pending_call *c)
                               : hub_catchup_begin(h, c);
 }
 
+/* An ATTACH waits until the session's YIELD or RESIGN is answered. The tab may
+ * have led again at another relay since it gave up. If the session were back on
+ * this lease, the cluster would take that old call as proof that the tab has
+ * stopped, and let the successor begin at once. */
+static bool must_wait(const struct hub *h, const struct tab *t,
+                      enum hub_call_type type)
+{
+    return type == HUB_ATTACH &&
+           map_get(&h->sessions.give_ups, t->state.session) != NULL;
+}
+
 /* The content of a call for a session or for shared data is chosen only now, so
  * that one call covers all that happened while it waited. False: the call is no
  * longer needed. */
@@ -168,8 +181,14 @@ static bool begin_call(struct hub *h, struct pending_call *c,
                        struct hub_call *out)
 {
     if (c->class == CALLS_SESSIONS) {
+        const bool is_needed = hub_session_next(h, c->tab, &c->type);
+        c->tab->call.delayed = is_needed && must_wait(h, c->tab, c->type);
+        if (c->tab->call.delayed) {
+            (void)hub_call_later(h, c, ATTACH_AGAIN_MS);
+            return false;
+        }
         c->tab->call.queued = false;
-        if (hub_session_next(h, c->tab, &c->type)) {
+        if (is_needed) {
             fill_session_call(h, c, out);
             return true;
         }

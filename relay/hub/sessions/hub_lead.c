@@ -270,6 +270,19 @@ void hub_lead_forget_epochs(struct tab *t)
 
 /* --- events of the cluster ------------------------------------------------ */
 
+/* True if a call from before the tab lost the baton may still give it up. */
+static bool is_being_given_up(const struct hub *h, const struct tab *t,
+                              Pb__Level level)
+{
+    const struct map *calls = &h->sessions.give_ups;
+    const struct pending_call *c = map_get(calls, t->state.session);
+    while (c != NULL &&
+           (c->level != level || c->epoch != t->lead[level - 1].epoch)) {
+        c = map_next(calls, t->state.session, c);
+    }
+    return c != NULL;
+}
+
 /* Handles BATON_GRANTED. If the client has resigned this epoch already, the
  * baton goes straight back to the cluster. */
 static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
@@ -306,6 +319,8 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         struct pending_call c = hub_lead_call(t, HUB_RESIGN, level);
         c.state = resigned.state;
         (void)hub_call(h, &c);
+    } else if (is_being_given_up(h, t, level)) {
+        hub_give_up(h, t, level);
     } else {
         grant_if_due(h, t, level);
         /* A parked tab can't do the work, so it must not keep the baton
@@ -601,7 +616,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
 {
     struct tab *t = map_get(&h->sessions.by_id, call->session);
     const bool current = holds_epoch_of(t, call);
-    const bool gives_up = call->type == HUB_YIELD || call->type == HUB_RESIGN;
+    const bool gives_up = hub_call_gives_up(call);
     if (current && status_is_temporary(r->status) &&
         (gives_up || call->type == HUB_STATE)) {
         (void)hub_call_again(h, call); /* retry until the result is certain */

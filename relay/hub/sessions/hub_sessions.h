@@ -70,6 +70,8 @@
 struct hub_sessions {
     /* The attached tabs, by the id of their session. */
     struct map by_id;
+    /* All YIELD and RESIGN calls that are queued or out, by their session. */
+    struct map give_ups;
     /* Until this time, calls omit the idle scopes and features that an older
      * cluster has refused. */
     uint64_t old_cluster_until_ms;

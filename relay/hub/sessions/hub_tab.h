@@ -56,6 +56,8 @@ struct tab_call {
     uint64_t tag; /* of the call that waits for its answer; 0: none */
     struct correlation correlation; /* identifies the next call in logs */
     bool queued;                    /* the next call waits in a queue */
+    /* That call is an ATTACH, which waits for a YIELD or RESIGN. */
+    bool delayed;
     /* The namespace's quota has refused the last call. The tab's next echo
      * causes the retry. */
     bool throttled;

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/assert_stub.h"
+#include "tests/unit/relay/hub/hub_news.h"
 #include "tests/unit/relay/hub/hub_say.h"
 
 static const struct kit_hello laptop = {"alice", "laptop", "mail", 0};
@@ -134,6 +135,42 @@ static void give_up(struct kit *k, hub_conn c, Pb__TabResign *resign)
     f.op_case = PB__TAB_FRAME__OP_RESIGN;
     f.resign = resign;
     kit_send(k, c, &f);
+}
+
+static uint64_t held_tag;
+
+static bool hold_resignation(struct kit *k, const struct hub_call *call)
+{
+    (void)k;
+    held_tag = call->type == HUB_RESIGN ? call->tag : held_tag;
+    return call->type == HUB_RESIGN;
+}
+
+/* The session leaves the relay's lease while its RESIGN is under way. If it
+ * returned first, the tab would lead again, and the late RESIGN would let a
+ * successor begin beside it. */
+static void an_attach_waits_for_a_resignation(void **state)
+{
+    struct kit *k = *state;
+    const hub_conn c = kit_hello(k, &laptop);
+    kit_wait(k, 100);
+    k->on_call = hold_resignation;
+    Pb__TabResign resign = resign_device(k, "");
+    give_up(k, c, &resign);
+    kit_turn(k);
+    say_forget(k);
+    kit_end_lease(k);
+    kit_wait(k, 2000);
+    assert_int_equal(k->calls[HUB_ATTACH], 0);
+    assert_null(strstr(((struct say *)k->arg)->text, "grant"));
+
+    struct kit_news *n = kit_news(k, BATON_DONE);
+    n->e.tag = held_tag;
+    n->reply.status = BATON_NO_QUORUM;
+    kit_wait(k, 1000);
+    assert_int_equal(k->calls[HUB_RESIGN], 1);
+    assert_int_equal(k->calls[HUB_ATTACH], 1);
+    assert_non_null(strstr(((struct say *)k->arg)->text, "grant tab 1 device"));
 }
 
 /* The tab closes before the hub has asked the cluster for its session. The
@@ -657,6 +694,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FLOW(a_hello_that_resigns_again_and_again),
         FLOW(a_resignation_reaches_another_relay),
+        FLOW(an_attach_waits_for_a_resignation),
         FLOW(a_tab_leaves_before_it_is_attached),
         FLOW(a_tab_resigns_before_the_relay_knows_its_role),
         FLOW(a_resignation_is_repeated),
