@@ -26,10 +26,13 @@ struct why_question {
     struct cli_scope scope;
     struct why_range at; /* in ms; zeros: no --at */
     struct why_search search;
+    Pb__Consistency consistency; /* of the reads of the present */
     uint64_t head;
     uint64_t cursor;      /* of the next page of sessions */
     uint64_t deadline_ms; /* of the wait for nodes that copy the history */
     bool is_copying;      /* that wait ended before the copy did */
+    struct cli_age age;   /* of the node's view; set with `head` */
+    bool is_quiet;        /* the caller can do without an answer */
 };
 
 /* --- reading -------------------------------------------------------------- */
@@ -42,8 +45,11 @@ static void take_result(struct why_question *q, const Pb__ClientMessage *m)
         facts_add_runs(&q->search.facts, m->jobs);
     } else {
         const Pb__SessionsResult *page = m->sessions;
+        if (q->head == 0) {
+            q->age = cli_age(page->age_ms, page->age_unknown);
+        }
         if (q->head == 0 && (page->age_unknown || page->age_ms > OLD_VIEW_MS)) {
-            cli_one_view(q->c, cli_age(page->age_ms, page->age_unknown));
+            cli_one_view(q->c, q->age);
         }
         facts_add_sessions(&q->search.facts, page);
         q->head = max_u64(q->head, m->revision);
@@ -91,21 +97,21 @@ static int fetch(struct why_question *q, ProtobufCMessage *op,
                       "the node's answer has an unexpected type");
     } else if (status != BATON_UNSUPPORTED ||
                want != PB__CLIENT_MESSAGE__RESULT_JOBS) {
-        rc = cli_fail(q->c, status, answer.message);
+        rc = q->is_quiet ? cli_exit_of(status)
+                         : cli_fail(q->c, status, answer.message);
     }
     answer_free(&answer);
     free(memory);
     return rc;
 }
 
-/* All reads are stale ones, because people also ask why during an outage. */
 static int read_present(struct why_question *q)
 {
     int rc = CLI_DONE;
     Pb__GetSessions sessions = PB__GET_SESSIONS__INIT;
     sessions.namespace_ = q->scope.namespace_name;
     sessions.group = q->scope.group;
-    sessions.consistency = PB__CONSISTENCY__STALE;
+    sessions.consistency = q->consistency;
     for (int list = 0; rc == CLI_DONE && list < 2; list += q->cursor == 0) {
         sessions.contenders = list == 1;
         sessions.cursor = q->cursor;
@@ -114,7 +120,7 @@ static int read_present(struct why_question *q)
     Pb__GetJobs jobs = PB__GET_JOBS__INIT;
     jobs.namespace_ = q->scope.namespace_name;
     jobs.job = q->scope.group;
-    jobs.consistency = PB__CONSISTENCY__STALE;
+    jobs.consistency = q->consistency;
     return rc != CLI_DONE
                ? rc
                : fetch(q, &jobs.base, PB__CLIENT_MESSAGE__RESULT_JOBS);
@@ -137,6 +143,51 @@ static int read_history(struct why_question *q)
         rc = fetch(q, &op.base, PB__CLIENT_MESSAGE__RESULT_EVENTS);
     }
     return rc;
+}
+
+static int read_all(struct why_question *q, Pb__Consistency consistency)
+{
+    q->consistency = consistency;
+    const int rc = read_present(q);
+    return rc == CLI_DONE ? read_history(q) : rc;
+}
+
+static bool is_empty(const struct story *story)
+{
+    return story->lines_n == 0 && story->spans_n == 0;
+}
+
+static bool has_story(struct why_question *q)
+{
+    struct story story;
+    story_init(&story, &q->search);
+    const bool found = !is_empty(&story);
+    story_fini(&story);
+    return found;
+}
+
+/* The reads are stale ones, because people also ask why during an outage. But
+ * a node that has just started may not have applied its log yet, so an empty
+ * story is read again through the Raft leader. If there is none, only a node
+ * that has had one since its start may say that there was no session. */
+static int read_story(struct why_question *q)
+{
+    struct why_question again = *q;
+    int rc = read_all(q, PB__CONSISTENCY__STALE);
+    const bool had_leader = q->age.kind != CLI_AGE_UNKNOWN;
+    if (rc != CLI_DONE || q->is_copying || has_story(q) ||
+        (had_leader && q->age.ms > OLD_VIEW_MS)) {
+        return rc;
+    }
+    again.is_quiet = had_leader;
+    rc = read_all(&again, PB__CONSISTENCY__LINEARIZABLE);
+    if (rc != CLI_DONE) {
+        facts_fini(&again.search.facts);
+        return had_leader ? CLI_DONE : rc;
+    }
+    facts_fini(&q->search.facts);
+    *q = again;
+    return CLI_DONE;
 }
 
 /* --- printing ------------------------------------------------------------- */
@@ -332,7 +383,7 @@ static int print_story(const struct why_question *q, const struct story *story)
     if (moment_of(q).to < story->from_ms) {
         return cli_fail(q->c, compacted ? BATON_COMPACTED : BATON_LIMIT, gap);
     }
-    if (story->lines_n == 0 && story->spans_n == 0) {
+    if (is_empty(story)) {
         char text[1100];
         char lost[256] = "";
         name_lost_history(q, story, lost, sizeof lost);
@@ -418,8 +469,7 @@ int cli_why(struct cli *c)
                    .events_max = STORY_EVENTS_MAX}};
     int rc = take_args(&q);
     rc = rc == CLI_DONE ? cli_connect(c, NULL) : rc;
-    rc = rc == CLI_DONE ? read_present(&q) : rc;
-    rc = rc == CLI_DONE ? read_history(&q) : rc;
+    rc = rc == CLI_DONE ? read_story(&q) : rc;
     if (rc == CLI_DONE) {
         struct story story;
         story_init(&story, &q.search);

@@ -227,6 +227,23 @@ def outages_are_told_with_their_times(lab):
             node.kill()
 
 
+def a_restarted_node_does_not_deny_a_session(lab):
+    """It applies its log only once it has heard a Raft leader."""
+    cluster = lab.cluster()
+    Relay(cluster, ttl_ms=600000).open('acme/alice/laptop', 'app')
+    cluster.level()
+    for node in cluster:
+        node.kill()
+    first, *others = cluster
+    first.start().status()
+    says(lab.plain(cluster, 'why', 'acme/alice', code=3)[1],
+         'no leader with a majority answered')
+    for node in others:
+        node.start()
+    cluster.level()
+    says(lab.plain(cluster, 'why', 'acme/alice')[0], 'laptop/app leads')
+
+
 if __name__ == '__main__':
     run([a_story_outlasts_writes_and_every_node,
          a_replacement_waits_for_the_copy,
@@ -234,4 +251,5 @@ if __name__ == '__main__':
          why_says_that_the_copy_is_unfinished,
          a_node_erases_what_was_forgotten_while_it_was_away,
          a_restore_keeps_the_story_and_says_so,
+         a_restarted_node_does_not_deny_a_session,
          outages_are_told_with_their_times])
