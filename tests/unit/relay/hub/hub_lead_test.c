@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/assert_stub.h"
+#include "tests/unit/relay/hub/hub_cluster.h"
 #include "tests/unit/relay/hub/hub_news.h"
 #include "tests/unit/relay/hub/hub_say.h"
 
@@ -171,6 +172,44 @@ static void an_attach_waits_for_a_resignation(void **state)
     assert_int_equal(k->calls[HUB_RESIGN], 1);
     assert_int_equal(k->calls[HUB_ATTACH], 1);
     assert_non_null(strstr(((struct say *)k->arg)->text, "grant tab 1 device"));
+}
+
+static struct hub_call held_attach;
+
+static bool hold_attach_too(struct kit *k, const struct hub_call *call)
+{
+    held_attach = call->type == HUB_ATTACH ? *call : held_attach;
+    return call->type == HUB_ATTACH || hold_resignation(k, call);
+}
+
+/* An ATTACH that was sent before the RESIGN can't wait for it. When it brings
+ * the session back, the cluster reports the epoch that the RESIGN will end. */
+static void no_grant_is_repeated_during_a_resignation(void **state)
+{
+    struct kit *k = *state;
+    const hub_conn c = kit_hello(k, &laptop);
+    kit_wait(k, 100);
+    hub_disconnect(k->hub, c, k->now_ms);
+    k->on_call = hold_attach_too;
+    const struct kit_scope *device = kit_scope(k, laptop.group, laptop.device);
+    struct kit_hello again = laptop;
+    again.session = device->holder;
+    const hub_conn next = kit_hello(k, &again);
+    kit_wait(k, 100);
+    assert_int_equal(held_attach.type, HUB_ATTACH);
+    Pb__TabResign resign = resign_device(k, "");
+    give_up(k, next, &resign);
+    kit_turn(k);
+    kit_take(k, device->holder);
+    kit_turn(k);
+    say_forget(k);
+
+    held_attach.attachment = 0; /* matches any, so the cluster accepts it */
+    kit_cluster_call(k, &held_attach);
+    kit_wait(k, 1000);
+    assert_int_equal(kit_session(k, device->holder)->lease, k->lease);
+    assert_int_equal(device->epoch, resign.epoch);
+    assert_null(strstr(((struct say *)k->arg)->text, "grant"));
 }
 
 /* The tab closes before the hub has asked the cluster for its session. The
@@ -695,6 +734,7 @@ int main(void)
         FLOW(a_hello_that_resigns_again_and_again),
         FLOW(a_resignation_reaches_another_relay),
         FLOW(an_attach_waits_for_a_resignation),
+        FLOW(no_grant_is_repeated_during_a_resignation),
         FLOW(a_tab_leaves_before_it_is_attached),
         FLOW(a_tab_resigns_before_the_relay_knows_its_role),
         FLOW(a_resignation_is_repeated),
