@@ -191,21 +191,37 @@ static const Pb__Event *event_of(const struct model_entry *e,
     return NULL;
 }
 
+/* Returns the session whose baton a hand-off, resignation or demotion has taken
+ * or offered, or 0. Other events name former holders too, such as that of a new
+ * backup, or those of the scope at the other level. */
+static uint64_t moved_holder(const struct model_entry *e)
+{
+    const Pb__Command *c = e->command;
+    const Pb__Path *scope =
+        c->op_case == PB__COMMAND__OP_HANDOFF  ? c->handoff->scope
+        : c->op_case == PB__COMMAND__OP_RESIGN ? c->resign->scope
+                                               : c->demote->scope;
+    for (size_t i = 0; i < e->events_n; i++) {
+        const Pb__Event *event = e->events[i];
+        if ((event->kind == PB__EVENT_KIND__GRANTED ||
+             event->kind == PB__EVENT_KIND__VACATED ||
+             event->kind == PB__EVENT_KIND__OFFERED) &&
+            (bool)event->group_scope == (scope->device[0] == '\0')) {
+            return event->previous_session;
+        }
+    }
+    return 0;
+}
+
 /* True if it takes or offers the baton of a session that was never on the
  * command's lease. */
 static bool moves_foreign_baton(const struct tenants *t,
                                 const struct model_entry *e)
 {
-    const struct model *m = oracle_model(t->world->sessions);
-    for (size_t i = 0; i < e->events_n; i++) {
-        const struct model_session_then *holder =
-            model_session_at(m, e->events[i]->previous_session, e->revision);
-        if (holder != NULL) {
-            return holder->attachment == 1 &&
-                   holder->lease != e->command->lease;
-        }
-    }
-    return false;
+    const struct model_session_then *holder = model_session_at(
+        oracle_model(t->world->sessions), moved_holder(e), e->revision);
+    return holder != NULL && holder->attachment == 1 &&
+           holder->lease != e->command->lease;
 }
 
 /* The history names the sender. A session's own commands don't repeat the name
