@@ -103,6 +103,8 @@
 #define COMMAND_VERSION_FAILING 12
 /* Touched.relay_runs. */
 #define COMMAND_VERSION_RELAY_RAN 12
+/* A write may name the only source that it contends with. */
+#define COMMAND_VERSION_RIVAL 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

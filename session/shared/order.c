@@ -137,12 +137,28 @@ static bool admit_numbered(struct apply *a, const Pb__WriteOrder *order,
     return true;
 }
 
+/* The writer's last write came from another source. */
+static bool admit_beside(struct apply *a, const Pb__WriteOrder *order,
+                         const struct shared_record *last)
+{
+    const bool names_rival =
+        a->version >= COMMAND_VERSION_RIVAL && order->rival != 0;
+    const bool contends = a->time_ms < order->contend_until_ms &&
+                          (!names_rival || order->rival == last->dedup.source);
+    if (contends || waited_at(a, order, last->born)) {
+        return true;
+    }
+    if (names_rival) {
+        a->out->reply.id = last->dedup.source;
+    }
+    return refuse_late(a);
+}
+
 static bool admit_after(struct apply *a, const Pb__WriteOrder *order,
                         const struct shared_record *last)
 {
     if (order->source != last->dedup.source) {
-        return waited_at(a, order, last->born) ||
-               a->time_ms < order->contend_until_ms || refuse_late(a);
+        return admit_beside(a, order, last);
     }
     if (order->source == 0) {
         return admit_numbered(a, order, &last->dedup);

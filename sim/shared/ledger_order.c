@@ -141,6 +141,11 @@ static bool is_ordered(const struct ledger_write *w)
            w->order->writer != 0;
 }
 
+static bool names_rival(const struct ledger_write *w)
+{
+    return w->version >= COMMAND_VERSION_RIVAL && w->order->rival != 0;
+}
+
 static bool is_late(const struct ledger *l, const struct ledger_write *w,
                     const struct ledger_dedup *last)
 {
@@ -148,7 +153,8 @@ static bool is_late(const struct ledger *l, const struct ledger_write *w,
     if (last != NULL && last->source == order->source) {
         return order->source != 0 && order->sequence <= last->sequence;
     }
-    if (last != NULL && l->time_ms < order->contend_until_ms) {
+    if (last != NULL && l->time_ms < order->contend_until_ms &&
+        (!names_rival(w) || order->rival == last->source)) {
         return false;
     }
     const uint64_t needed =
@@ -188,6 +194,10 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
         l->coverage->shared_late++;
         refusal.reason = REASON_WRITE_LATE;
         refusal.detail = (int64_t)l->time_ms;
+        if (names_rival(w) && last != NULL &&
+            last->source != w->order->source) {
+            refusal.id = last->source;
+        }
         return refusal;
     }
     const bool numbered =

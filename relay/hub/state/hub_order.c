@@ -125,6 +125,7 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
      * pass another connection that writes all the time (domain/order.h). */
     order->contend_until_ms =
         place.previous == 0 ? o->lateness.contend_until_ms : 0;
+    order->rival = o->lateness.late_n > 0 ? o->rival : 0;
     if (client.writer != 0 && client.sequence != 0) {
         order->writer = client.writer;
         order->sequence = client.sequence;
@@ -198,6 +199,7 @@ void hub_order_late(struct hub *h, struct browser_conn *c,
 {
     ASSERT(r->reason == REASON_WRITE_LATE);
     order_note_late(&o->lateness, r->detail);
+    o->rival = r->id != 0 ? r->id : o->source;
     o->awaits_echo = true;
     hub_order_request_echo(h, c, r->revision);
 }

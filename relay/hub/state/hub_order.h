@@ -20,6 +20,11 @@
  * arrives at last, the cluster refuses it, because 12 is after 10. The client
  * has left A, so no echo comes, and x stays 2.
  *
+ * Two connections of one device could make each other late forever. So a write
+ * that was late repeatedly may pass its *rival*, the source that caused the
+ * last refusal. The echo after that refusal proves that the client used both at
+ * once. It proves nothing about a connection that the client has opened since.
+ *
  * A connection's writes may also overtake each other, because libbaton retries
  * each call alone. So writes that are in flight together form a *pipeline*, in
  * which each names the previous one. The cluster answers OUT_OF_ORDER unless
@@ -62,6 +67,7 @@ struct queue_order {
     uint64_t source; /* identifies the connection to the cluster */
     uint64_t since;
     struct order_lateness lateness; /* how often the first job was late */
+    uint64_t rival;   /* the source that made it late last, or else its own */
     bool awaits_echo; /* no call starts until hub_writes_resume() */
     /* The messages that have started in the period up to burst_until_ms. */
     uint32_t burst_bytes;

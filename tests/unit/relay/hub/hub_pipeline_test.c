@@ -338,6 +338,33 @@ static void a_users_bursts_leave_space_for_others(void **state)
     assert_int_equal(rig.held_n, before_n + 2);
 }
 
+/* Refuses the held write as late, and returns the order of its retry. `source`
+ * is the source that made it late; 0: the cluster names none. */
+static Pb__WriteOrder retry_after_late(struct kit *k, uint64_t source)
+{
+    rig.refusals[1] = (struct baton_reply){
+        .status = BATON_CONFLICT, .reason = REASON_WRITE_LATE, .id = source};
+    round_trip(k);
+    kit_wait(k, 80);
+    assert_int_equal(rig.held_n, 1);
+    return rig.held[0].order;
+}
+
+/* Without a rival, the retry could pass the connection to which the client has
+ * just moved, and undo its writes there. */
+static void a_late_write_contends_only_with_its_rival(void **state)
+{
+    struct kit *k = *state;
+    put_keys(k, 1);
+    kit_turn(k);
+    const uint64_t own = rig.held[0].order.source;
+    assert_int_equal(retry_after_late(k, 0).rival, own);
+    const Pb__WriteOrder contending = retry_after_late(k, 77);
+    assert_int_not_equal(contending.contend_until_ms, 0);
+    assert_int_equal(contending.rival, 77);
+    assert_int_equal(retry_after_late(k, 0).rival, own);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -348,6 +375,7 @@ int main(void)
         TEST(an_older_cluster_gets_one_at_a_time),
         TEST(writes_of_one_key_go_one_at_a_time),
         TEST(reordered_calls_go_again),
+        TEST(a_late_write_contends_only_with_its_rival),
         TEST(a_failed_condition_delays_nothing),
         TEST(messages_behind_a_refused_one_wait_for_an_echo),
         TEST(a_quota_refuses_no_message_for_coming_early),
