@@ -252,6 +252,18 @@ static bool may_follow_unread(const struct browser_conn *c,
            (copy->after < unread && may_be_repeat(c->group, copy));
 }
 
+/* True if the copy's mail may be older than the connection. The cluster may
+ * have refused the copied message since, and the client's earlier connection
+ * may have taken a copy of the sender's next one. A message that still waits is
+ * offered again, with a newer `later_from`. */
+static bool may_predate(const struct browser_conn *c, const Pb__MailCopy *copy)
+{
+    const uint64_t returned_at = c->kept.started
+                                     ? c->kept.returned_at
+                                     : group_revision(c->group->cached);
+    return copy->later_from != 0 && returned_at >= copy->later_from;
+}
+
 /* A sender without sequence numbers is ordered only by its attachments. */
 static struct copy_mark mark_of(const Pb__Delivery *d, uint64_t since)
 {
@@ -307,10 +319,15 @@ static bool advance_mark(struct browser_conn *c, struct copy_mark mark)
     return true;
 }
 
-/* Offers a copy to the group's connections at this relay. With
- * `maybe_overtaken`, later messages of the sender may have arrived already. */
+struct copy_origin {
+    bool is_mailed; /* by another relay, so it may have been delayed */
+    /* Later messages of the sender may have arrived here already. */
+    bool maybe_overtaken;
+};
+
+/* Offers a copy to the group's connections at this relay. */
 static void offer_here(struct hub *h, const struct hub_group *g,
-                       const Pb__MailCopy *copy, bool maybe_overtaken)
+                       const Pb__MailCopy *copy, struct copy_origin origin)
 {
     const Pb__KeptMessage *m = copy->message;
     Pb__Delivery d = *m->delivery;
@@ -328,7 +345,8 @@ static void offer_here(struct hub *h, const struct hub_group *g,
             !checks && is_kept && complete_up_to(c) >= g->senders.newest;
         const bool keeps_order =
             checks || passed ||
-            !(maybe_overtaken || is_kept || may_follow_unread(c, copy));
+            !(origin.maybe_overtaken || is_kept || may_follow_unread(c, copy) ||
+              (origin.is_mailed && may_predate(c, copy)));
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
@@ -405,7 +423,8 @@ void hub_copies_send(struct hub *h, const struct hub_group *g,
     if (h->cluster == 0) {
         return;
     }
-    offer_here(h, g, copy, may_be_overtaken(&g->senders, copy));
+    const bool overtaken = may_be_overtaken(&g->senders, copy);
+    offer_here(h, g, copy, (struct copy_origin){.maybe_overtaken = overtaken});
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
     mail.copy = copy;
@@ -426,8 +445,10 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
     const enum sender_location location =
         hub_sender_location(g, mail, copy->message->delivery, copy->since);
     if (location != SENDER_MOVED) {
-        offer_here(h, g, copy,
-                   location == SENDER_MAY_HAVE_MOVED ||
-                       may_be_overtaken(&g->senders, copy));
+        const struct copy_origin mailed = {
+            .is_mailed = true,
+            .maybe_overtaken = location == SENDER_MAY_HAVE_MOVED ||
+                               may_be_overtaken(&g->senders, copy)};
+        offer_here(h, g, copy, mailed);
     }
 }

@@ -85,6 +85,10 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
     const bool gap = !resumes && k->at.stream != 0;
     const bool was_caught_up = k->caught_up;
     const uint64_t revision = resumes ? k->at.revision : first_revision(h, c);
+    if (!k->started || gap) {
+        const bool is_new = k->client_has_cursor && k->at.stream == 0;
+        k->returned_at = is_new ? 0 : group_revision(c->group->cached);
+    }
     k->at = (struct catchup_cursor){
         .stream = h->cluster,
         .revision = revision,

@@ -60,6 +60,9 @@ struct kept_cursor {
     /* How far those copies have advanced in their senders' order. Owned; NULL
      * if there are none, or if the client checks that order itself. */
     struct copy_marks *marks;
+    /* The group's revision at the start, if the client may have had an earlier
+     * connection; else 0. */
+    uint64_t returned_at;
     /* hub_kept_start() has run, after the connection's first View. Until then,
      * `at` has the unchecked cursor from the hello. */
     bool started;

@@ -657,7 +657,7 @@ static void a_possible_repeat_of_an_unread_message_is_withheld(void **state)
 static void a_copy_follows_no_message_from_another_relay(void **state)
 {
     struct kit *k = *state;
-    const uint64_t session = kit_open_elsewhere(k, "alice", "tablet", "app");
+    (void)kit_open_elsewhere(k, "alice", "tablet", "app");
     kit_wait(k, 100);
     hub_disconnect(k->hub, 2, k->now_ms);
     k->away = true;
@@ -665,11 +665,32 @@ static void a_copy_follows_no_message_from_another_relay(void **state)
         const hub_conn phone = phone_returns(k, k->revision + ahead);
         say_forget(k);
         mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
-                  session);
+                  k->revision);
         const char *said = ((struct say *)k->arg)->text;
         assert_int_equal(strstr(said, "early") != NULL, ahead == 0);
         hub_disconnect(k->hub, phone, k->now_ms);
     }
+}
+
+/* Mail from before the phone's return arrives only now. The cluster may have
+ * refused that message, and the phone may have taken the next one elsewhere. */
+static void a_copy_from_before_the_connection_is_withheld(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    const uint64_t session = kit_open_elsewhere(k, "alice", "tablet", "app");
+    hub_disconnect(k->hub, 2, k->now_ms);
+    (void)kit_open_elsewhere(k, "alice", "watch", "app");
+    kit_wait(k, 100);
+    const uint64_t returned = k->revision;
+    phone_returns(k, session);
+    say_forget(k);
+    const struct mailed_copy copy = {.from = KIT_OTHER_LEASE, .id = 1};
+    mail_copy(k, &copy, session);
+    assert_null(strstr(said->text, "early"));
+    /* If the message still waits, its relay offers it again. */
+    mail_copy(k, &copy, returned);
+    assert_non_null(strstr(said->text, "early"));
 }
 
 /* The sender has moved, and this relay lags, so it hasn't seen the move. It
@@ -797,6 +818,7 @@ int main(void)
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
         TEST(copies_from_two_relays_stay_in_order),
+        TEST(a_copy_from_before_the_connection_is_withheld),
         TEST(a_kept_message_behind_a_later_copy_becomes_a_gap),
         TEST(a_repeat_behind_an_unconfirmed_message_is_withheld),
     };
