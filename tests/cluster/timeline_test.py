@@ -6,7 +6,7 @@ import shutil
 import signal
 import time
 
-from lab import Relay, await_log, equal, path_of, run, until
+from lab import PATIENCE, Relay, await_log, equal, path_of, run, until
 from members import add, newcomer
 from net import Net
 from offline import generation_in, recover, restore, says
@@ -54,8 +54,16 @@ def remembers(node, *users):
 
 
 def reboot(cluster, node, meanwhile):
+    """The node misses so much that it needs a snapshot."""
     node.kill()
+    others = cluster.running()
+    had = max(other.status().self.log_last for other in others)
     meanwhile()
+    # After an interrupted snapshot transfer, a Raft leader keeps its log for
+    # 10 s (LOAD_MS in node_catchup.c).
+    until('the others have dropped that log', lambda: all(
+        other.status().self.log_first > had + 1 for other in others),
+        PATIENCE + 10)
     node.start().status()
     cluster.level()
     assert node.metrics()['baton_snapshots_installed_total'] > 0
