@@ -387,7 +387,8 @@ enum baton_status baton_session_features(struct baton *b,
                                          uint64_t session,
                                          const char *const *names, size_t n);
 /* Closes a session. Its successor gets `state`, up to BATON_STATE_BYTES_MAX; it
- * may be NULL with 0. OK, NOT_FOUND, NOT_ALLOWED, LIMIT. */
+ * may be NULL with 0. OK, NOT_FOUND, NOT_ALLOWED, LIMIT. In BATON_DONE, detail
+ * is 1 if the cluster couldn't keep the state for a successor. */
 enum baton_status baton_session_close(struct baton *b,
                                       const struct baton_call *call,
                                       uint64_t session, const void *state,

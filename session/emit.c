@@ -50,7 +50,7 @@ struct event *emit_session(struct apply *a, enum event_kind kind,
         e->features = features_of(r, s);
     }
     if (kind == EVENT_SESSION_CLOSED && session_is_worker(s)) {
-        e->vacated = partitions_vacated(a, s->id);
+        partitions_describe_end(a, e);
     }
     e->score = s->score;
     e->attachment = s->attachment;

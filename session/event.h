@@ -65,6 +65,7 @@ enum event_kind {
     EVENT_PARTITION_CHANGED = 32,
     EVENT_ROLE_CHANGED = 33, /* see named_roles.h */
     EVENT_WORK_FAILED = 34,
+    EVENT_STATE_DISCARDED = 35, /* see handover/handover.h */
     EVENT_NAMESPACE_FORGOTTEN = 115,
 };
 
@@ -159,6 +160,7 @@ struct outcome {
     uint8_t win_reason;
     uint8_t win_capability;
     uint16_t states_lost;
+    uint16_t states_abandoned;
 };
 
 /* Fields as in Event (types.proto). The leases are those of `session`,

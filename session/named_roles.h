@@ -25,5 +25,8 @@ void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
                                 const struct event *claim);
 /* Copies the WORK_FAILED that was just emitted, if the session holds a role. */
 void named_roles_work_failed(struct apply *a, pool_index session);
+/* Copies the STATE_DISCARDED that was just emitted, if the session contends for
+ * a role. */
+void named_roles_state_discarded(struct apply *a, pool_index session);
 
 #endif

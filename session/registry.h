@@ -139,7 +139,8 @@ struct reply {
 /* The partitions that a worker lost by its end. Its event points to the set. */
 struct vacated {
     uint64_t session;
-    uint32_t set_n; /* bytes, without zeros at the end */
+    uint32_t set_n;       /* bytes, without zeros at the end */
+    uint32_t abandoned_n; /* as Event.states_abandoned */
     uint8_t set[PARTITION_SET_BYTES];
 };
 

@@ -127,6 +127,7 @@ static bool kind_of(const Pb__Event *e, enum fact_kind *out)
         {PB__EVENT_KIND__HANDOFF_FAILED, FACT_HANDOFF_FAILED},
         {PB__EVENT_KIND__DEMOTED, FACT_DEMOTED},
         {PB__EVENT_KIND__WORK_FAILED, FACT_WORK_FAILED},
+        {PB__EVENT_KIND__STATE_DISCARDED, FACT_STATE_DISCARDED},
         {PB__EVENT_KIND__GROUP_FORGOTTEN, FACT_FORGOTTEN},
         {PB__EVENT_KIND__NAMESPACE_FORGOTTEN, FACT_FORGOTTEN},
     };
@@ -187,6 +188,7 @@ void facts_add_event(struct facts *list, const Pb__Event *e)
     f->end_reason = e->end_reason;
     f->win_reason = e->win_reason;
     f->states_lost = e->states_lost;
+    f->states_abandoned = e->states_abandoned;
     f->win_points = e->win_points;
     f->win_capability = e->win_capability;
     f->transport = e->transport;

@@ -20,6 +20,7 @@ enum fact_kind {
     FACT_HANDOFF_FAILED,
     FACT_DEMOTED,
     FACT_WORK_FAILED,
+    FACT_STATE_DISCARDED,
     FACT_FORGOTTEN,
     FACT_OUTAGE, /* of the whole cluster; it ended at `wall_ms` */
     /* These are from the present, and have the revision 0. */
@@ -54,6 +55,7 @@ struct fact {
     Pb__WinReason win_reason;
     uint32_t win_points;
     uint32_t states_lost;
+    uint32_t states_abandoned;
     uint32_t rtt_ms; /* of a session that was demoted for it; else 0 */
     Pb__CapabilityKey win_capability;
     Pb__Transport transport;

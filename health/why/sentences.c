@@ -179,6 +179,11 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
             f->cause == PB__CAUSE__CAUSE_GRACE ? "didn't return in time"
                                                : "left",
             sentence_why_ended(f).text);
+        if (f->states_abandoned != 0) {
+            say(&s,
+                " It stopped without passing on the state of %u partition%s.",
+                f->states_abandoned, f->states_abandoned == 1 ? "" : "s");
+        }
         if (f->states_lost != 0) {
             say(&s, " The cluster couldn't keep the state of %u partition%s.",
                 f->states_lost, f->states_lost == 1 ? "" : "s");
@@ -207,6 +212,12 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
     case FACT_WORK_FAILED:
         say(&s, " reported that its work%s%s keeps failing, and paused it.",
             f->baton[0] != '\0' ? " for " : "", f->baton);
+        break;
+    case FACT_STATE_DISCARDED:
+        say(&s,
+            " was the last session of %s, so the state that was waiting for a "
+            "successor was discarded.",
+            f->baton);
         break;
     case FACT_FORGOTTEN:
         say(&s, "Everything before this was erased (baton forget).");
@@ -246,6 +257,10 @@ struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
         say(&s, "%s", f->session == 0 ? " No candidate was left." : "");
     } else if (!is_goodbye(f->end_reason)) {
         say(&s, " It may have gone on offline.");
+    }
+    if (f->states_abandoned != 0) {
+        say(&s,
+            " It stopped without passing on the state that it had received.");
     }
     if (f->states_lost != 0 && f->session == 0) {
         say(&s, " The cluster couldn't keep its state for a later holder.");

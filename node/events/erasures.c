@@ -275,6 +275,7 @@ static void erase(Pb__Event *event)
     event->win_reason = empty.win_reason;
     event->win_points = 0;
     event->states_lost = 0;
+    event->states_abandoned = 0;
     event->win_capability = empty.win_capability;
     event->transport = empty.transport;
     event->message_id = 0; /* a backend may derive it from a name */

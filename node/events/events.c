@@ -48,6 +48,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->end_reason = (Pb__EndReason)e->outcome.end_reason;
     m->win_reason = (Pb__WinReason)e->outcome.win_reason;
     m->states_lost = e->outcome.states_lost;
+    m->states_abandoned = e->outcome.states_abandoned;
     m->win_points = e->outcome.win_points;
     m->win_capability = (Pb__CapabilityKey)e->outcome.win_capability;
     m->group_scope = e->group_scope;

@@ -114,7 +114,8 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
             handoff_fail(a, ref, CAUSE_REPLACED);
         }
     }
-    const bool lost = was != 0 && handover_end_term(a, ref, g);
+    const struct handover ended =
+        was != 0 ? handover_end_term(a, ref, g) : (struct handover){0};
     former_note(a, ref, scope_session(r, ref, g->to));
     if (ref.device != 0 && g->reason == GRANT_IDLE) {
         delegate_keep(r, ref); /* it may be working for the group */
@@ -143,7 +144,8 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     e->cause = g->cause;
     e->waits = former_runs(r, scope);
     e->state_bytes = handed.state_bytes;
-    e->outcome.states_lost = lost || handed.lost;
+    e->outcome.states_lost = ended.lost || handed.lost;
+    e->outcome.states_abandoned = ended.abandoned;
     ASSERT(scope->holder_session != 0);
     if (may_be_role(r, ref)) {
         named_roles_follow(a, ref, was, e);
@@ -159,7 +161,7 @@ struct handover scope_release(struct apply *a, struct scope_ref ref,
     if (scope->phase != PHASE_IDLE) {
         handoff_fail(a, ref, CAUSE_GONE);
     }
-    const bool lost = handover_end_term(a, ref, g);
+    struct handover handed = handover_end_term(a, ref, g);
     former_note(a, ref, 0);
     ASSERT(r->batons_n > 0);
     r->batons_n--;
@@ -170,10 +172,10 @@ struct handover scope_release(struct apply *a, struct scope_ref ref,
     scope->idle = false;
     follow_holder(a, ref, 0);
     scope->reason = (uint8_t)g->reason;
-    const uint32_t state_bytes = handover_deliver(a, ref, g).state_bytes;
+    handed.state_bytes = handover_deliver(a, ref, g).state_bytes;
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
-    return (struct handover){state_bytes, lost};
+    return handed;
 }
 
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
@@ -182,6 +184,7 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
     const struct handover handed = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
     e->outcome = outcome_of_grant(a, ref, g, true);
+    e->outcome.states_abandoned = handed.abandoned;
     e->cause = g->cause;
     e->waits = former_runs(a->r, scope_at(a->r, ref));
     e->state_bytes = handed.state_bytes;

@@ -88,6 +88,7 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g);
 struct handover {
     uint32_t state_bytes;
     bool lost;
+    bool abandoned;
 };
 /* Vacates the scope without an event. */
 struct handover scope_release(struct apply *a, struct scope_ref ref,

@@ -1,9 +1,11 @@
 #include "session/handover/handover.h"
 
 #include "session/election/former.h"
+#include "session/emit.h"
 #include "session/handover/closing.h"
 #include "session/handover/record.h"
 #include "session/handover/released.h"
+#include "session/named_roles.h"
 #include "session/partition/partitions.h"
 #include "session/shared/progress.h"
 
@@ -80,23 +82,36 @@ void handover_end_work(struct apply *a, struct scope_ref ref)
     if (released_applies(a)) {
         released_end_work(a, ref);
     } else if (a->r->shared.keys_n > 0 && may_have_worked(a, ref) &&
-               !mirrors_slot(a->r, ref)) {
-        progress_use_up(a, ref, scope_at(a->r, ref)->epoch);
+               !mirrors_slot(a->r, ref) &&
+               progress_use_up(a, ref, scope_at(a->r, ref)->epoch)) {
+        state_record_key_used(a->r, ref);
     }
 }
 
 /* Removes the state that the term received, but not a state that it has left.
- */
-static void outdate(struct apply *a, struct scope_ref ref)
+ * Returns true if there was one. */
+static bool outdate(struct apply *a, struct scope_ref ref)
 {
     const bool work_has_ended =
         scope_at(a->r, ref)->idle || closing_has_detached(a->r, ref);
     if (!work_has_ended) {
         handover_end_work(a, ref);
     }
-    if (state_record_of(a->r, ref).reader_epoch != 0) {
-        state_record_clear(a->r, ref);
+    if (state_record_of(a->r, ref).reader_epoch == 0) {
+        return false;
     }
+    state_record_clear(a->r, ref);
+    return true;
+}
+
+/* True if a successor misses the state that the ending term has outdated. */
+static bool is_missed(const struct apply *a, struct scope_ref ref)
+{
+    const bool has_finished =
+        a->close != NULL && a->close->finished &&
+        a->close->session == scope_at(a->r, ref)->holder_session;
+    return !has_finished && !a->outdates_states &&
+           progress_bytes(a->r, ref) == 0;
 }
 
 /* --- 3. a loss is reported ------------------------------------------------ */
@@ -149,15 +164,14 @@ static uint16_t count_without_key(const struct registry *r, pool_index worker)
     return n;
 }
 
-void handover_session_ends(struct apply *a, pool_index session)
+static void report_partitions(struct apply *a, pool_index last_worker)
 {
     const struct registry *r = a->r;
-    const struct session *s = session_at(r, session);
-    if (!session_is_worker(s) || device_at(r, s->device)->sessions_n > 1) {
-        return;
-    }
-    const uint16_t lost_n = count_without_key(r, session);
-    if (a->close != NULL && session_extra(r, s)->stop_ms != 0) {
+    const struct session *s = session_at(r, last_worker);
+    const uint16_t lost_n = count_without_key(r, last_worker);
+    const bool is_told =
+        !released_applies(a) || session_extra(r, s)->stop_ms != 0;
+    if (a->close != NULL && is_told) {
         a->out->reply.detail += lost_n;
     }
     for (uint32_t i = 0; !released_applies(a) && i < a->out->events_n; i++) {
@@ -168,28 +182,99 @@ void handover_session_ends(struct apply *a, pool_index session)
     }
 }
 
+/* True if the vacant scope has a state that a successor would need, and that
+ * can't outlast the scope. */
+static bool ends_with_state(const struct registry *r, struct scope_ref ref,
+                            pool_index last_session)
+{
+    const struct state_record record = state_record_of(r, ref);
+    return state_record_exists(record) && !record.finished &&
+           !progress_contains(r, ref, last_session, state_record_blob(r, ref));
+}
+
+/* True if the end of the session's own term has just reported a loss. */
+static bool has_reported(const struct apply *a, const struct session *s)
+{
+    for (uint32_t i = 0; i < a->out->events_n; i++) {
+        const struct event *e = &a->out->events[i];
+        if (e->previous_session == s->id && e->outcome.states_lost != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void report_discard(struct apply *a, struct scope_ref ref,
+                           pool_index last_session)
+{
+    const struct session *s = session_at(a->r, last_session);
+    if (!ends_with_state(a->r, ref, last_session) || has_reported(a, s)) {
+        return;
+    }
+    struct event *e = emit_session(a, EVENT_STATE_DISCARDED, last_session);
+    e->lease = 0; /* its client has heard the last of this session */
+    e->group_scope = ref.device == 0;
+    e->epoch = scope_at(a->r, ref)->epoch;
+    named_roles_state_discarded(a, last_session);
+    /* A close passes its state to an ordinary device even if it has lost the
+     * group's baton, so a loss there needn't concern the caller. */
+    const bool is_callers =
+        ref.device == 0 || contends_for_slot(a->r, last_session);
+    if (a->close != NULL && a->close->state.len != 0 && is_callers) {
+        a->out->reply.detail = 1;
+    }
+}
+
+void handover_session_ends(struct apply *a, pool_index session)
+{
+    const struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    const struct scope_ref device = {device_at(r, s->device)->group, s->device};
+    const struct scope_ref group = {.group = device.group};
+    if (device_at(r, s->device)->sessions_n > 1) {
+        return;
+    }
+    if (session_is_worker(s)) {
+        report_partitions(a, session);
+    }
+    if (released_applies(a) || a->outdates_states) {
+        return;
+    }
+    if (contends_for_slot(r, session)) {
+        report_discard(a, device, session);
+        return;
+    }
+    if (group_at(r, group.group)->devices_n == 1) {
+        report_discard(a, group, session);
+    }
+    /* A holder of both batons has passed the same state to the group. */
+    if (scope_at(r, device)->previous_session !=
+        scope_at(r, group)->previous_session) {
+        report_discard(a, device, session);
+    }
+}
+
 /* --- grants and vacancies ------------------------------------------------- */
 
-bool handover_end_term(struct apply *a, struct scope_ref ref,
-                       const struct grant *g)
+struct handover handover_end_term(struct apply *a, struct scope_ref ref,
+                                  const struct grant *g)
 {
+    struct handover h = {0};
     if (released_applies(a)) {
         released_end_term(a, ref, g);
-        return false;
+        return h;
     }
     if (g->state.n != 0) {
         write_state(a, ref, g->state);
     } else if (may_have_worked(a, ref)) {
-        outdate(a, ref);
+        h.abandoned = outdate(a, ref) && is_missed(a, ref);
     }
-    if (!state_record_exists(state_record_of(a->r, ref)) ||
-        mirrors_slot(a->r, ref) || preserve(a, ref, g)) {
-        return false;
-    }
-    if (a->close != NULL) {
+    h.lost = state_record_exists(state_record_of(a->r, ref)) &&
+             !mirrors_slot(a->r, ref) && !preserve(a, ref, g);
+    if (h.lost && a->close != NULL) {
         a->out->reply.detail = 1; /* one state, even if two scopes lack it */
     }
-    return true;
+    return h;
 }
 
 struct handover handover_deliver(struct apply *a, struct scope_ref ref,

@@ -19,9 +19,11 @@
  *  2. A term that may have worked, and ends without a write, outdates it.
  *     Programs assume that they receive their predecessor's last state, so an
  *     older state must not return after a crash. Saved progress stays, because
- *     its purpose is to survive crashes.
- *  3. The cluster runs out of space or time for it. An event then reports the
- *     loss in `states_lost`, and a close also reports it in Reply.detail.
+ *     its purpose is to survive crashes. Without any, the event that ends the
+ *     term reports `states_abandoned`.
+ *  3. The cluster runs out of space or time for it, which an event reports in
+ *     `states_lost`. Or its scope ends with the last session, which causes a
+ *     STATE_DISCARDED. A close also reports both in Reply.detail.
  *
  * session/election/election.h decides when the baton moves. This folder only
  * decides what happens to the state:
@@ -36,9 +38,9 @@
 #include "session/election/settle.h"
 
 /* Call this before a held scope is granted or vacated, and before former_note()
- * replaces its wait. Returns true if the state couldn't be kept. */
-bool handover_end_term(struct apply *a, struct scope_ref ref,
-                       const struct grant *g);
+ * replaces its wait. Returns what the event must report. */
+struct handover handover_end_term(struct apply *a, struct scope_ref ref,
+                                  const struct grant *g);
 /* Call this after each grant or vacancy. */
 struct handover handover_deliver(struct apply *a, struct scope_ref ref,
                                  const struct grant *g);
@@ -56,8 +58,8 @@ struct bytes handover_session_closes(struct apply *a, pool_index session,
  * unseen_partitions counts even without unseen_from. */
 void handover_worker_detached(struct apply *a, pool_index worker,
                               const Pb__CloseSession *c);
-/* Call this after a session's SESSION_CLOSED, before its removal. Partitions
- * end with their last worker, so this reports the states that no key has
+/* Call this after a session's SESSION_CLOSED, before its removal. Scopes end
+ * with their last session, so this reports the states that no key has
  * preserved. */
 void handover_session_ends(struct apply *a, pool_index session);
 

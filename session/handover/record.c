@@ -84,6 +84,16 @@ void state_record_pass(struct registry *r, struct scope_ref ref)
     }
 }
 
+void state_record_key_used(struct registry *r, struct scope_ref ref)
+{
+    if (!state_record_exists(state_record_of(r, ref))) {
+        struct state_record *record = &change(r, ref)->state;
+        /* The key doesn't say which term left it. */
+        record->writer_epoch = scope_at(r, ref)->epoch;
+        record->reader_epoch = scope_at(r, ref)->epoch;
+    }
+}
+
 void state_record_offer(struct apply *a, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(a->r, ref);

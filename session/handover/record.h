@@ -43,6 +43,10 @@ bool state_record_store(struct apply *a, struct scope_ref ref,
 /* Reserves the record for the next holder. */
 void state_record_pass(struct registry *r, struct scope_ref ref);
 
+/* The holder's work has used up the state that it read from the key. Like an
+ * evicted blob, that leaves a record without bytes until the term ends. */
+void state_record_key_used(struct registry *r, struct scope_ref ref);
+
 /* The next three change the scope's deadline, so the caller schedules it. */
 
 /* Lets a holder with work read the record, and restarts the blob's time. */

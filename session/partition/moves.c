@@ -258,8 +258,8 @@ static struct vacated *find_vacated(struct registry_out *out, uint64_t session)
 }
 
 /* A worker's partitions come in the order of their numbers. */
-static void note_vacated(struct registry_out *out, uint64_t session,
-                         uint32_t number)
+static struct vacated *note_vacated(struct registry_out *out, uint64_t session,
+                                    uint32_t number)
 {
     struct vacated *v = find_vacated(out, session);
     if (v == NULL) {
@@ -271,13 +271,16 @@ static void note_vacated(struct registry_out *out, uint64_t session,
     ASSERT(v->set_n <= number / 8 + 1);
     v->set[number / 8] |= (uint8_t)(1u << number % 8);
     v->set_n = number / 8 + 1;
+    return v;
 }
 
-struct bytes partitions_vacated(const struct apply *a, uint64_t session)
+void partitions_describe_end(const struct apply *a, struct event *closed)
 {
-    const struct vacated *v = find_vacated(a->out, session);
-    return v != NULL ? (struct bytes){v->set, v->set_n}
-                     : (struct bytes){NULL, 0};
+    const struct vacated *v = find_vacated(a->out, closed->session);
+    if (v != NULL) {
+        closed->vacated = (struct bytes){v->set, v->set_n};
+        closed->outcome.states_abandoned = (uint16_t)v->abandoned_n;
+    }
 }
 
 /* Vacates the group's partitions whose holders have the flag. */
@@ -292,12 +295,12 @@ static void release(struct apply *a, pool_index group, uint16_t flag)
         const pool_index meant =
             is_gone(r, scope->backup, flag) ? 0 : scope->backup;
         if (is_gone(r, scope->holder, flag)) {
-            note_vacated(a->out, scope->holder_session,
-                         device_at(r, p)->number);
+            struct vacated *v = note_vacated(a->out, scope->holder_session,
+                                             device_at(r, p)->number);
             if (scope->phase != PHASE_IDLE) {
                 handoff_clear(a, ref);
             }
-            (void)scope_release(a, ref, &g);
+            v->abandoned_n += scope_release(a, ref, &g).abandoned;
             scope_schedule(r, ref);
         }
         if (scope->backup != meant) {

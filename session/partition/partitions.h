@@ -131,8 +131,8 @@ void partition_take(struct apply *a, struct scope_ref ref);
  * as deleted or beyond their holder's grace. It emits no events, because one
  * worker can have thousands. */
 void partitions_leave(struct apply *a, const pool_index *sessions, uint32_t n);
-/* Returns the set that this took from one worker, for its SESSION_CLOSED. */
-struct bytes partitions_vacated(const struct apply *a, uint64_t session);
+/* Adds what this took from one worker to its SESSION_CLOSED. */
+void partitions_describe_end(const struct apply *a, struct event *closed);
 /* The new worker `heir` is to get what `old` has. Call it before `old` ends. */
 void partitions_bequeath(struct apply *a, pool_index old, pool_index heir);
 

@@ -310,12 +310,14 @@ bool progress_contains(const struct registry *r, struct scope_ref ref,
     return s != 0 && (state.n == 0 || value_bytes(item_at(r, s)) == state.n);
 }
 
-void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)
+bool progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)
 {
     const pool_index s = find_version(a->r, ref);
-    if (s != 0 && item_at(a->r, s)->revision <= revision && is_left(a->r, s)) {
-        change_remove_key(a, s);
+    if (s == 0 || item_at(a->r, s)->revision > revision || !is_left(a->r, s)) {
+        return false;
     }
+    change_remove_key(a, s);
+    return true;
 }
 
 void progress_renumber(struct apply *a, const Pb__Path *group,

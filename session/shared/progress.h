@@ -58,8 +58,8 @@ bool progress_may_leave(const struct registry *r, struct scope_ref ref,
 bool progress_contains(const struct registry *r, struct scope_ref ref,
                        pool_index session, struct bytes state);
 /* Removes the left state of a held scope, unless it was left after that
- * revision. */
-void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);
+ * revision. Returns true if it removed one. */
+bool progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);
 /* The group's first worker has opened. Removes the left states of other
  * numberings, which its work outdates. */
 void progress_renumber(struct apply *a, const Pb__Path *group,

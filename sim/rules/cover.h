@@ -99,6 +99,7 @@
  *     the holder's own limit ended it
  * states_unseen, states_left: a grant followed a holder that had a state and
  *     never began; one that left its state without a successor
+ * states_abandoned: an event reported the state that an interrupted term lost
  * excused_...: a rule's exemption applied (docs/internals/rules.md)
  * progress_resumed: work began from saved progress
  * terms_fenced: a save or write was refused after its term

@@ -34,6 +34,21 @@ static bool is_cut_off(const struct state_term *t, const Pb__Event *end)
            (end->end_reason == END_REASON(DISCONNECTED) && t->has_moved);
 }
 
+/* True if the holder was allowed to work, but couldn't send its last state. */
+static bool is_interrupted(const struct state_term *t, const Pb__Event *end)
+{
+    if (t->waits || t->has_left) {
+        return false;
+    }
+    if (t->was_dropped) {
+        return true;
+    }
+    if (t->detached_for == END_REASON(CLOSED) && !t->was_silent) {
+        return false; /* its own close came before whatever ends the term now */
+    }
+    return is_cut_off(t, end) || is_taken(end);
+}
+
 static uint64_t *excuse_of(struct state_oracle *o, const struct state_term *t,
                            const Pb__Event *end)
 {
@@ -41,19 +56,20 @@ static uint64_t *excuse_of(struct state_oracle *o, const struct state_term *t,
     if (end->end_reason == END_REASON(FORGOTTEN)) {
         return &c->excused_state_erased;
     }
-    if (t->waits || t->has_left) {
+    /* `states_abandoned` alone is no excuse: a registry that outdated states by
+     * mistake would report those, too. */
+    if (!is_interrupted(t, end)) {
         return NULL;
     }
-    if (t->was_dropped) {
+    if (!t->received) {
         return &c->excused_state_unsent;
     }
-    if (t->detached_for == END_REASON(CLOSED) && !t->was_silent) {
-        return NULL; /* its own close came before whatever ends the term now */
+    if (end->states_abandoned != 0) {
+        c->states_abandoned++;
+        return &c->excused_state_reported;
     }
-    if (is_cut_off(t, end)) {
-        return &c->excused_state_cut_off;
-    }
-    return is_taken(end) ? &c->excused_state_taken : NULL;
+    return o->is_older || t->has_older_state ? &c->excused_state_older_rules
+                                             : NULL;
 }
 
 static void end_term(struct state_oracle *o, struct state_term *t,
@@ -72,6 +88,7 @@ static void end_term(struct state_oracle *o, struct state_term *t,
     if (t->excuse == NULL && o->is_older && (t->waits || vacates)) {
         t->excuse = &o->world->coverage.excused_state_older_rules;
     }
+    t->has_older_state = o->is_older || (t->has_older_state && !t->worked);
 }
 
 /* --- the next grant ------------------------------------------------------- */
@@ -121,6 +138,9 @@ static void on_granted(struct state_oracle *o, uint32_t scope,
     *t = (struct state_term){.session = e->session,
                              .epoch = e->epoch,
                              .has_state = e->state_bytes > 0,
+                             .received = e->state_bytes > 0,
+                             .has_older_state =
+                                 o->is_older || t->has_older_state,
                              .waits = e->waits};
 }
 

@@ -3,7 +3,9 @@
  *
  * Each term of a library that worked, or that received a state, owes a state to
  * the next grant. A grant without one needs an excuse that the product itself
- * has reported about that term. Each excuse has a counter, `excused_...`. */
+ * has reported about that term. If the term received a state, even a crash
+ * excuses nothing until an event reports the loss. Each excuse has a counter,
+ * `excused_...`. */
 #ifndef SIM_WORKERS_STATE_ORACLE_H
 #define SIM_WORKERS_STATE_ORACLE_H
 
@@ -15,6 +17,9 @@ struct state_term {
     uint64_t epoch;
     bool is_over;
     bool has_state; /* it received one, or has worked */
+    bool received;
+    /* Its state went through the older rules, which keep no record of it. */
+    bool has_older_state;
     bool worked;
     bool waits;       /* for its predecessor, ever since the grant */
     bool has_left;    /* the cluster has confirmed its last state */

@@ -249,8 +249,7 @@
     X(states_unseen)                                                           \
     X(states_left)                                                             \
     X(excused_state_reported)                                                  \
-    X(excused_state_taken)                                                     \
-    X(excused_state_cut_off)                                                   \
+    X(states_abandoned)                                                        \
     X(excused_state_unsent)                                                    \
     X(excused_state_erased)                                                    \
     X(excused_state_older_rules)                                               \

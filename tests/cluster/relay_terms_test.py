@@ -33,7 +33,9 @@ def outcome(relay: Gateway, path: str, **body: Any) -> tuple[int, Any, Any]:
 
 
 def opening(user: str, **options: Any) -> Json:
-    return {'op': 'open', 'user': user, **LONG, **options}
+    """An option that is None is left out."""
+    body = {'op': 'open', 'user': user, **LONG, **options}
+    return {name: value for name, value in body.items() if value is not None}
 
 
 def operate(relay: Gateway, verb: str, **body: Any) -> None:
@@ -356,6 +358,11 @@ def a_worker_detaches_before_a_fetch(lab: Lab) -> None:
     equal('the states', [worker.fetch(0), worker.fetch(1)], [None, [1]])
 
 
+def why_says(site: Site, user: str, words: str) -> int:
+    changes = site.baton('why', 'acme/' + user)['changes']
+    return sum(words in one['text'] for one in changes)
+
+
 def lost_states_are_reported(lab: Lab) -> None:
     site = Site(lab)
     relay = site.one
@@ -377,8 +384,59 @@ def lost_states_are_reported(lab: Lab) -> None:
     for user, words in (('mail', "couldn't keep the state of 2 partitions"),
                         ('baton', "couldn't keep its state"),
                         ('slot', "couldn't keep its state")):
-        changes = site.baton('why', 'acme/' + user)['changes']
-        assert any(words in one['text'] for one in changes), changes
+        assert why_says(site, user, words), user
+        equal('a second report', why_says(site, user, 'was discarded'), 0)
+
+
+def a_successor_never_shows_up(lab: Lab) -> None:
+    """It gets a state, and then its lease runs out."""
+    site = Site(lab)
+    relay = site.one
+    for user, options in (('baton', {}), ('slot', {'slots': 1}), ('saves', {})):
+        first = Session(relay, user, **options)
+        epoch = first.lead()['epoch']
+        frozen = Session(relay, user, **options)
+        if user == 'saves':
+            first.do('save', epoch=epoch, state='row 6')
+        first.do('close', state='row 7')
+        equal(user, frozen.lead()['state'], 'row 7')
+        third = Session(relay, user, **options)
+        frozen.do('close', end_reason='lease_expired')
+        equal(user, third.lead().get('state'),
+              'row 7' if user == 'saves' else None)
+        equal(user, why_says(site, user, 'without passing on the state'),
+              int(user != 'saves'))
+    leave_states(Session(relay, 'mail', partitions=2), 2)
+    leave_states(Session(relay, 'post', partitions=2), 2)
+    closes, hangs = (Session(relay, 'mail', partitions=2),
+                     Session(relay, 'post', partitions=2, ttl_ms=2000))
+    for worker in (hangs, closes):
+        worker.epochs(2)
+        equal('fetched', [worker.fetch(0), worker.fetch(1)], [[0], [1]])
+    closes.do('close', end_reason='failed')
+    equal('closed', why_says(site, 'mail', 'on the state of 2 partitions'), 1)
+    until('each partition has a report', lambda: why_says(
+        site, 'post', 'without passing on the state') == 2, 60)
+
+
+def the_last_session_takes_a_state_with_it(lab: Lab) -> None:
+    site = Site(lab)
+    relay = site.one
+    for name, options in (('baton', {}), ('slot', {'slots': 1})):
+        holder = Session(relay, name, stop_ms=None, **options)
+        holder.lead()
+        equal(name, holder.do('close', state='row 7'), {'states_lost': 1})
+        equal(name, why_says(site, name, 'was discarded'), 1)
+        for suffix, opened, closed in (
+                ('-kept', {}, {'state': 'row 7'}),
+                ('-finished', {'stop_ms': None}, {'state': 1, 'finished': True}),
+                ('-empty', {'stop_ms': None}, {})):
+            user = name + suffix
+            holder = Session(relay, user, **options, **opened)
+            holder.lead()
+            equal(user, relay.ok(SESSIONS, op='close', session=holder.handle,
+                                 **closed), {})
+            equal(user, why_says(site, user, 'was discarded'), 0)
 
 
 def a_close_at_a_former_relay(lab: Lab) -> None:
@@ -679,7 +737,8 @@ if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
          a_try_behind_a_dead_relay, a_silent_worker_returns,
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
-         lost_states_are_reported, a_close_at_a_former_relay,
+         lost_states_are_reported, a_successor_never_shows_up,
+         the_last_session_takes_a_state_with_it, a_close_at_a_former_relay,
          a_yield_without_a_handoff, a_close_after_a_missed_grant,
          states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

@@ -11,6 +11,7 @@
  *
  *   GRANT_DROPS     a grant drops the state of a holder that still waits
  *   SILENT_LOSS     a state that can't be kept vanishes without a report
+ *   SILENT_CRASH    a term outdates its state without a report
  *   UNFENCED_CLOSE  a close from a relay that has missed a term is accepted
  *   STALE_CLOSE     a state from an earlier term counts if the record is empty
  *   KEEP_ALWAYS     work doesn't outdate the record
@@ -43,12 +44,16 @@ byte last_worker = NOBODY;
 bool is_newest; /* no work has begun since the record's state was made */
 bool is_owed;   /* a state was written, and no later term could have worked */
 bool was_saved;
+bool was_written;
 bool was_reported;
+bool was_abandoned; /* an event has reported that a term outdated the state */
 
 inline write(who) {
     record = (record == SAVED -> SAVED : HANDED);
     is_newest = (last_worker == who);
-    was_reported = false
+    was_written = true;
+    was_reported = false;
+    was_abandoned = false
 }
 
 /* handover_end_term(). `unseen`: the close says that the holder never began. */
@@ -57,6 +62,9 @@ inline end_term(writes, unseen) {
     :: writes -> write(holder)
     :: !(writes) && has_left
     :: else ->
+#ifndef SILENT_CRASH
+        was_abandoned = was_abandoned || (record != EMPTY && record != SAVED && former == NOBODY && !(unseen));
+#endif
 #if defined(GRANT_DROPS)
         record = (record != SAVED && !(unseen) -> EMPTY : record)
 #elif defined(KEEP_ALWAYS)
@@ -82,8 +90,10 @@ inline grant(to) {
     fi;
     bool never_outdated = (record != HANDED || is_newest);
     bool never_lost = (!is_owed || was_reported || (record != EMPTY && is_newest));
+    bool never_silent = (!was_written || record != EMPTY || was_reported || was_abandoned);
     assert(never_outdated);
     assert(never_lost);
+    assert(never_silent);
     assert(!was_saved || record == SAVED)
 }
 

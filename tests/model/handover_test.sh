@@ -29,6 +29,7 @@ check() {
 check the_record_keeps_the_guarantee CURRENT 'errors: 0$'
 check a_grant_that_drops_loses_a_state GRANT_DROPS 'violated never_lost'
 check an_unreported_limit_loses_a_state SILENT_LOSS 'violated never_lost'
+check an_unreported_crash_loses_a_state SILENT_CRASH 'violated never_silent'
 check an_unfenced_close_passes_an_old_state UNFENCED_CLOSE 'violated never_(lost|outdated)'
 check a_stale_close_passes_an_old_state STALE_CLOSE 'violated never_outdated'
 check a_record_that_always_stays_gets_outdated KEEP_ALWAYS 'violated never_outdated'

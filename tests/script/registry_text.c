@@ -226,6 +226,7 @@ static void text_event(FILE *f, const struct event *e)
     number(f, "attachment", e->attachment);
     number(f, "state_bytes", e->state_bytes);
     number(f, "states_lost", e->outcome.states_lost);
+    number(f, "states_abandoned", e->outcome.states_abandoned);
     if (e->score != 0) {
         (void)fprintf(f, " score=%d", (int)e->score);
     }

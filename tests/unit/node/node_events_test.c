@@ -46,7 +46,7 @@ static struct event full_event(enum event_kind kind)
         .reason = GRANT_ROTATION,
         .cause = CAUSE_LAPSED,
         .role = ROLE_BACKUP,
-        .outcome = {21, 22, 6, 8, 23},
+        .outcome = {21, 22, 6, 8, 23, 24},
         .group_scope = true,
         .namespace_name = text("ns"),
         .group = text("group"),
@@ -98,6 +98,7 @@ static void assert_full(const Pb__Event *e, enum event_kind kind)
     assert_int_equal(e->end_reason, 21);
     assert_int_equal(e->win_points, 22);
     assert_int_equal(e->states_lost, 23);
+    assert_int_equal(e->states_abandoned, 24);
     assert_int_equal(e->win_reason, 6);
     assert_int_equal(e->win_capability, 8);
     assert_true(e->group_scope);

@@ -542,6 +542,7 @@ static bool same_outcome(struct outcome x, struct outcome y)
 {
     return x.end_reason == y.end_reason && x.win_reason == y.win_reason &&
            x.win_points == y.win_points && x.states_lost == y.states_lost &&
+           x.states_abandoned == y.states_abandoned &&
            x.win_capability == y.win_capability;
 }
 

@@ -44,7 +44,7 @@ struct run {
     struct noise noise;
     struct reader readers[3];
     uint32_t reasons[REASON_END];
-    uint32_t events[EVENT_FORMER_STOPPED + 1];
+    uint32_t events[EVENT_STATE_DISCARDED + 1];
     uint32_t prunes;
     uint32_t gaps;
     uint32_t pages;
