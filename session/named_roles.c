@@ -9,6 +9,12 @@
  * different releases keep the same history. */
 #define COMMAND_VERSION_ROLE_CLAIMS 12
 
+bool session_contends_for_slot(const struct registry *r, pool_index session)
+{
+    const struct session_extra *e = session_extra(r, session_at(r, session));
+    return e != NULL && e->parent_name != 0;
+}
+
 static bool contends_for_role(const struct registry *r, pool_index session)
 {
     if (session == 0 || session_at(r, session)->extra == 0) {

@@ -13,6 +13,9 @@
 
 #include "session/apply.h"
 
+/* True if the session competes for a slot, such as a named role. */
+bool session_contends_for_slot(const struct registry *r, pool_index session);
+
 /* A device's scope has granted or was vacated, as `change` reports. `was`: its
  * holder before; 0: none. */
 void named_roles_follow(struct apply *a, struct scope_ref ref, pool_index was,

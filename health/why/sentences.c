@@ -134,6 +134,21 @@ static void say_origin(struct why_sentence *s, const struct fact *f)
     say(s, "%s.", f->observer ? ", as an observer" : "");
 }
 
+static void say_closed(struct why_sentence *s, const struct fact *f)
+{
+    say(s, " %s: %s.",
+        f->cause == PB__CAUSE__CAUSE_GRACE ? "didn't return in time" : "left",
+        sentence_why_ended(f).text);
+    if (f->states_abandoned != 0) {
+        say(s, " It stopped without passing on the state of %u partition%s.",
+            f->states_abandoned, f->states_abandoned == 1 ? "" : "s");
+    }
+    if (f->states_lost != 0) {
+        say(s, " The cluster couldn't keep the state of %u partition%s.",
+            f->states_lost, f->states_lost == 1 ? "" : "s");
+    }
+}
+
 static void say_grant(struct why_sentence *s, const struct fact *f)
 {
     const bool as_backup = f->level != FACT_OF_PARTITION && !f->announced &&
@@ -175,19 +190,7 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
         say(&s, " was cut off: %s.", sentence_why_ended(f).text);
         break;
     case FACT_CLOSED:
-        say(&s, " %s: %s.",
-            f->cause == PB__CAUSE__CAUSE_GRACE ? "didn't return in time"
-                                               : "left",
-            sentence_why_ended(f).text);
-        if (f->states_abandoned != 0) {
-            say(&s,
-                " It stopped without passing on the state of %u partition%s.",
-                f->states_abandoned, f->states_abandoned == 1 ? "" : "s");
-        }
-        if (f->states_lost != 0) {
-            say(&s, " The cluster couldn't keep the state of %u partition%s.",
-                f->states_lost, f->states_lost == 1 ? "" : "s");
-        }
+        say_closed(&s, f);
         break;
     case FACT_BATON:
         say_grant(&s, f);

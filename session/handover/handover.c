@@ -1,7 +1,6 @@
 #include "session/handover/handover.h"
 
 #include "session/election/former.h"
-#include "session/emit.h"
 #include "session/handover/closing.h"
 #include "session/handover/record.h"
 #include "session/handover/released.h"
@@ -15,18 +14,12 @@ static pool_index holder_of(const struct registry *r, struct scope_ref ref)
     return find_session(r, scope_at(r, ref)->holder_session);
 }
 
-static bool contends_for_slot(const struct registry *r, pool_index session)
-{
-    const struct session_extra *e = session_extra(r, session_at(r, session));
-    return e != NULL && e->parent_name != 0;
-}
-
 /* A slot is the only device of its group, and both scopes read the same key.
  * The work runs under the device's baton, so the group's terms say nothing
  * about it. */
 static bool mirrors_slot(const struct registry *r, struct scope_ref ref)
 {
-    return ref.device == 0 && contends_for_slot(r, holder_of(r, ref));
+    return ref.device == 0 && session_contends_for_slot(r, holder_of(r, ref));
 }
 
 /* --- 1. a write replaces the record --------------------------------------- */
@@ -149,111 +142,6 @@ static bool preserve(struct apply *a, struct scope_ref ref,
     return !is_promised || progress_contains(r, ref, holder, state);
 }
 
-static uint16_t count_without_key(const struct registry *r, pool_index worker)
-{
-    const pool_index group = device_at(r, session_at(r, worker)->device)->group;
-    uint16_t n = 0;
-    for (pool_index p = partitions_first(r, group); p != 0;
-         p = device_at(r, p)->next) {
-        const struct scope_ref ref = {group, p};
-        if (state_record_exists(state_record_of(r, ref)) &&
-            !progress_contains(r, ref, worker, state_record_blob(r, ref))) {
-            n++;
-        }
-    }
-    return n;
-}
-
-static void report_partitions(struct apply *a, pool_index last_worker)
-{
-    const struct registry *r = a->r;
-    const struct session *s = session_at(r, last_worker);
-    const uint16_t lost_n = count_without_key(r, last_worker);
-    const bool is_told =
-        !released_applies(a) || session_extra(r, s)->stop_ms != 0;
-    if (a->close != NULL && is_told) {
-        a->out->reply.detail += lost_n;
-    }
-    for (uint32_t i = 0; !released_applies(a) && i < a->out->events_n; i++) {
-        struct event *e = &a->out->events[i];
-        if (e->kind == EVENT_SESSION_CLOSED && e->session == s->id) {
-            e->outcome.states_lost = lost_n;
-        }
-    }
-}
-
-/* True if the vacant scope has a state that a successor would need, and that
- * can't outlast the scope. */
-static bool ends_with_state(const struct registry *r, struct scope_ref ref,
-                            pool_index last_session)
-{
-    const struct state_record record = state_record_of(r, ref);
-    return state_record_exists(record) && !record.finished &&
-           !progress_contains(r, ref, last_session, state_record_blob(r, ref));
-}
-
-/* True if the end of the session's own term has just reported a loss. */
-static bool has_reported(const struct apply *a, const struct session *s)
-{
-    for (uint32_t i = 0; i < a->out->events_n; i++) {
-        const struct event *e = &a->out->events[i];
-        if (e->previous_session == s->id && e->outcome.states_lost != 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void report_discard(struct apply *a, struct scope_ref ref,
-                           pool_index last_session)
-{
-    const struct session *s = session_at(a->r, last_session);
-    if (!ends_with_state(a->r, ref, last_session) || has_reported(a, s)) {
-        return;
-    }
-    struct event *e = emit_session(a, EVENT_STATE_DISCARDED, last_session);
-    e->lease = 0; /* its client has heard the last of this session */
-    e->group_scope = ref.device == 0;
-    e->epoch = scope_at(a->r, ref)->epoch;
-    named_roles_state_discarded(a, last_session);
-    /* A close passes its state to an ordinary device even if it has lost the
-     * group's baton, so a loss there needn't concern the caller. */
-    const bool is_callers =
-        ref.device == 0 || contends_for_slot(a->r, last_session);
-    if (a->close != NULL && a->close->state.len != 0 && is_callers) {
-        a->out->reply.detail = 1;
-    }
-}
-
-void handover_session_ends(struct apply *a, pool_index session)
-{
-    const struct registry *r = a->r;
-    const struct session *s = session_at(r, session);
-    const struct scope_ref device = {device_at(r, s->device)->group, s->device};
-    const struct scope_ref group = {.group = device.group};
-    if (device_at(r, s->device)->sessions_n > 1) {
-        return;
-    }
-    if (session_is_worker(s)) {
-        report_partitions(a, session);
-    }
-    if (released_applies(a) || a->outdates_states) {
-        return;
-    }
-    if (contends_for_slot(r, session)) {
-        report_discard(a, device, session);
-        return;
-    }
-    if (group_at(r, group.group)->devices_n == 1) {
-        report_discard(a, group, session);
-    }
-    /* A holder of both batons has passed the same state to the group. */
-    if (scope_at(r, device)->previous_session !=
-        scope_at(r, group)->previous_session) {
-        report_discard(a, device, session);
-    }
-}
-
 /* --- grants and vacancies ------------------------------------------------- */
 
 struct handover handover_end_term(struct apply *a, struct scope_ref ref,
@@ -316,7 +204,7 @@ static bool is_stale(const struct apply *a, pool_index session,
     if (released_applies(a)) {
         return released_is_stale(r, ref, c);
     }
-    ref.device = contends_for_slot(r, session) ? device : 0;
+    ref.device = session_contends_for_slot(r, session) ? device : 0;
     const struct scope *scope = scope_at(r, ref);
     if (!closing_never_began(r, ref, c)) {
         return false;

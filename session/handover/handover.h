@@ -28,10 +28,11 @@
  * session/election/election.h decides when the baton moves. This folder only
  * decides what happens to the state:
  *
- *   handover.c  these rules; tests/model/handover.pml is their model
- *   record.c    where the bytes are stored, and what a holder receives
- *   closing.c   what a close says about the terms that it ends
- *   released.c  the rules for entries up to command version 11 */
+ *   handover.c      these rules; tests/model/handover.pml is their model
+ *   record.c        where the bytes are stored, and what a holder receives
+ *   closing.c       what a close says about the terms that it ends
+ *   last_session.c  reports the states that end with their scope
+ *   released.c      the rules for entries up to command version 11 */
 #ifndef SESSION_HANDOVER_HANDOVER_H
 #define SESSION_HANDOVER_HANDOVER_H
 
