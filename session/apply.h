@@ -25,6 +25,8 @@ struct apply {
      * none, and after a recovery, work may have begun in entries that are lost.
      */
     bool outdates_states;
+    /* `close` has a state from a term that is over. */
+    bool has_late_state;
     struct registry_out *out;
 };
 

@@ -159,13 +159,15 @@ void named_roles_work_failed(struct apply *a, pool_index session)
     }
 }
 
-void named_roles_state_discarded(struct apply *a, pool_index session)
+void named_roles_state_discarded(struct apply *a, pool_index session,
+                                 enum cause cause)
 {
     if (contends_for_role(a->r, session)) {
         struct event *e = emit_role(a, session);
         e->kind = EVENT_STATE_DISCARDED;
         e->of_role = true;
         e->session = session_at(a->r, session)->id;
+        e->cause = cause;
     }
 }
 

@@ -30,6 +30,7 @@ void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
 void named_roles_work_failed(struct apply *a, pool_index session);
 /* Copies the STATE_DISCARDED that was just emitted, if the session contends for
  * a role. */
-void named_roles_state_discarded(struct apply *a, pool_index session);
+void named_roles_state_discarded(struct apply *a, pool_index session,
+                                 enum cause cause);
 
 #endif

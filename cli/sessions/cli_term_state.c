@@ -192,13 +192,13 @@ static bool is_over(const struct cli *c, const struct baton_handover *held)
 
 static void say_unkept(const struct cli *c, const struct baton_reply *closed)
 {
-    char text[192];
+    char text[224];
     if (closed->status == BATON_OK && closed->detail > 0) {
         (void)snprintf(
             text, sizeof text,
-            "states lost without a successor: %lld; raise the "
-            "policy's keys_max, shared_bytes_max or value_bytes_max, or add "
-            "--stop-timeout if it is missing",
+            "states lost without a successor: %lld; the cluster keeps them "
+            "only with --stop-timeout, and within the policy's keys_max, "
+            "shared_bytes_max and value_bytes_max",
             (long long)closed->detail);
         cli_say(c, text);
     }

@@ -70,6 +70,12 @@ static const char *why_ended(const struct fact *end)
         return end->announced ? "its browser ended the term"
                               : "it was closed, or withdrew";
     }
+    /* A relay also closes the lease of a worker that has fallen silent. */
+    if (end->level == FACT_OF_PARTITION &&
+        end->cause == PB__CAUSE__CAUSE_GRACE &&
+        end->end_reason == END_REASON(CLOSED)) {
+        return "it didn't return in time";
+    }
     if (end->end_reason != END_REASON(NONE)) {
         return end_reason_text(end->end_reason);
     }
@@ -149,6 +155,27 @@ static void say_closed(struct why_sentence *s, const struct fact *f)
     }
 }
 
+static void say_detached(struct why_sentence *s, const struct fact *f)
+{
+    if (f->end_reason == END_REASON(CLOSED)) {
+        say(s, " stopped, but kept its session for a restart.");
+    } else {
+        say(s, " was cut off: %s.", sentence_why_ended(f).text);
+    }
+}
+
+static void say_discarded(struct why_sentence *s, const struct fact *f)
+{
+    if (f->cause == PB__CAUSE__CAUSE_REPLACED) {
+        say(s, " closed after its term had ended, so its state was discarded.");
+    } else {
+        say(s,
+            " was the last session of %s. With no successor, the state was "
+            "discarded.",
+            f->baton);
+    }
+}
+
 static void say_grant(struct why_sentence *s, const struct fact *f)
 {
     const bool as_backup = f->level != FACT_OF_PARTITION && !f->announced &&
@@ -187,7 +214,7 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
         say_origin(&s, f);
         break;
     case FACT_DETACHED:
-        say(&s, " was cut off: %s.", sentence_why_ended(f).text);
+        say_detached(&s, f);
         break;
     case FACT_CLOSED:
         say_closed(&s, f);
@@ -217,10 +244,7 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
             f->baton[0] != '\0' ? " for " : "", f->baton);
         break;
     case FACT_STATE_DISCARDED:
-        say(&s,
-            " was the last session of %s, so the state that was waiting for a "
-            "successor was discarded.",
-            f->baton);
+        say_discarded(&s, f);
         break;
     case FACT_FORGOTTEN:
         say(&s, "Everything before this was erased (baton forget).");
@@ -262,11 +286,23 @@ struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
         say(&s, " It may have gone on offline.");
     }
     if (f->states_abandoned != 0) {
-        say(&s,
-            " It stopped without passing on the state that it had received.");
+        say(&s, " It stopped without passing on the state that it was given.");
     }
     if (f->states_lost != 0 && f->session == 0) {
-        say(&s, " The cluster couldn't keep its state for a later holder.");
+        say(&s, " The cluster couldn't keep the state for a later holder.");
     }
     return s;
+}
+
+uint32_t sentence_states_lost(const struct fact *f, bool is_loss)
+{
+    if (f->kind == FACT_STATE_DISCARDED) {
+        return 1;
+    }
+    if (f->kind != FACT_BATON) {
+        return f->states_lost + f->states_abandoned;
+    }
+    return is_loss
+               ? f->states_abandoned + (f->session == 0 ? f->states_lost : 0)
+               : f->states_lost;
 }

@@ -23,4 +23,8 @@ struct why_sentence sentence_of_outage(const struct fact *f);
 struct why_sentence sentence_why_won(const struct fact *grant);
 struct why_sentence sentence_why_ended(const struct fact *end);
 
+/* Returns how many lost states the fact's sentence mentions. A change of holder
+ * has two sentences: `is_loss` selects the one about the former holder. */
+uint32_t sentence_states_lost(const struct fact *f, bool is_loss);
+
 #endif

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "health/why/sentences.h"
 #include "health/why/story.h"
 
 /* The keys, numbers and fixed words of one object. */
@@ -55,6 +56,10 @@ static void put_line(struct json_writer *w, const struct story_line *line)
         put_known(w, "win_reason", win_reason_name(f->win_reason));
     } else {
         put_known(w, "end_reason", end_reason_name(f->end_reason));
+    }
+    const uint32_t lost_n = sentence_states_lost(f, line->is_loss);
+    if (lost_n != 0) {
+        json_put_number(w, "states_lost", lost_n);
     }
     json_put_text(w, "text", line->text);
     json_object_end(w);

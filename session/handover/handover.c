@@ -219,6 +219,35 @@ static bool is_stale(const struct apply *a, pool_index session,
            (may_have_led && !is_first_term && !follows_own_term);
 }
 
+/* True if the close writes its state to a scope that the state is meant for. */
+static bool has_use_for_state(const struct registry *r, pool_index session)
+{
+    const struct session *s = session_at(r, session);
+    const struct device *d = device_at(r, s->device);
+    const struct scope *group = &group_at(r, d->group)->scope;
+    if (session_contends_for_slot(r, session)) {
+        return d->scope.holder_session == s->id;
+    }
+    /* A device with one session has no successor, so after a term of the group,
+     * the state is from that term. */
+    const bool is_for_group =
+        d->sessions_n == 1 && group->previous_session == s->id;
+    return group->holder_session == s->id ||
+           (!is_for_group && d->scope.holder_session == s->id);
+}
+
+/* True if a yield or resignation has passed the same state on already. */
+static bool is_repeated(const struct registry *r, pool_index session,
+                        struct bytes state)
+{
+    const pool_index d = session_at(r, session)->device;
+    const struct scope_ref device = {device_at(r, d)->group, d};
+    const struct scope_ref group = {.group = device.group};
+    return bytes_same(state_record_blob(r, device), state) ||
+           bytes_same(state_record_blob(r, group), state) ||
+           progress_contains(r, group, session, state);
+}
+
 static void pass_if_unseen(struct registry *r, struct scope_ref ref,
                            const Pb__CloseSession *c)
 {
@@ -237,7 +266,13 @@ struct bytes handover_session_closes(struct apply *a, pool_index session,
     if (a->version < COMMAND_VERSION_WORK) {
         return state;
     }
-    if (is_stale(a, session, c)) {
+    const bool stale = is_stale(a, session, c);
+    if (!released_applies(a) && state.n != 0 && !c->finished &&
+        !session_is_worker(s)) {
+        a->has_late_state = (stale || !has_use_for_state(r, session)) &&
+                            !is_repeated(r, session, state);
+    }
+    if (stale) {
         state.n = 0;
     }
     if (scope_at(r, group)->holder_session == s->id) {

@@ -25,13 +25,16 @@
  *     `states_lost`. Or its scope ends with the last session, which causes a
  *     STATE_DISCARDED. A close also reports both in Reply.detail.
  *
+ * A state from a term that is over never enters the record. A close that brings
+ * one is reported like the end of a scope.
+ *
  * session/election/election.h decides when the baton moves. This folder only
  * decides what happens to the state:
  *
  *   handover.c      these rules; tests/model/handover.pml is their model
  *   record.c        where the bytes are stored, and what a holder receives
  *   closing.c       what a close says about the terms that it ends
- *   last_session.c  reports the states that end with their scope
+ *   discards.c      reports the states that a session's end discards
  *   released.c      the rules for entries up to command version 11 */
 #ifndef SESSION_HANDOVER_HANDOVER_H
 #define SESSION_HANDOVER_HANDOVER_H
@@ -61,7 +64,7 @@ void handover_worker_detached(struct apply *a, pool_index worker,
                               const Pb__CloseSession *c);
 /* Call this after a session's SESSION_CLOSED, before its removal. Scopes end
  * with their last session, so this reports the states that no key has
- * preserved. */
+ * preserved. It also reports a state that the close brought too late. */
 void handover_session_ends(struct apply *a, pool_index session);
 
 #endif

@@ -360,7 +360,9 @@ def a_worker_detaches_before_a_fetch(lab: Lab) -> None:
 
 def why_says(site: Site, user: str, words: str) -> int:
     changes = site.baton('why', 'acme/' + user)['changes']
-    return sum(words in one['text'] for one in changes)
+    said = [one for one in changes if words in one['text']]
+    assert all(one.get('states_lost') for one in said), said
+    return len(said)
 
 
 def lost_states_are_reported(lab: Lab) -> None:
@@ -382,8 +384,8 @@ def lost_states_are_reported(lab: Lab) -> None:
             equal(user, relay.ok(SESSIONS, op='close', session=holder.handle,
                                  state='x' * 200), answer)
     for user, words in (('mail', "couldn't keep the state of 2 partitions"),
-                        ('baton', "couldn't keep its state"),
-                        ('slot', "couldn't keep its state")):
+                        ('baton', "couldn't keep the state for"),
+                        ('slot', "couldn't keep the state for")):
         assert why_says(site, user, words), user
         equal('a second report', why_says(site, user, 'was discarded'), 0)
 
@@ -417,6 +419,7 @@ def a_successor_never_shows_up(lab: Lab) -> None:
     equal('closed', why_says(site, 'mail', 'on the state of 2 partitions'), 1)
     until('each partition has a report', lambda: why_says(
         site, 'post', 'without passing on the state') == 2, 60)
+    equal('its reason', why_says(site, 'post', ": it didn't return in time"), 2)
 
 
 def the_last_session_takes_a_state_with_it(lab: Lab) -> None:
@@ -437,6 +440,29 @@ def the_last_session_takes_a_state_with_it(lab: Lab) -> None:
             equal(user, relay.ok(SESSIONS, op='close', session=holder.handle,
                                  **closed), {})
             equal(user, why_says(site, user, 'was discarded'), 0)
+
+
+def a_state_comes_after_its_term(lab: Lab) -> None:
+    site = Site(lab)
+    relay = site.one
+    for user, options, scope in (('baton', {}, {}),
+                                 ('slot', {'slots': 1}, {'slot': 0})):
+        slow = Session(relay, user, **options)
+        epoch = slow.lead()['epoch']
+        successor = Session(relay, user, **options)
+        operate(relay, 'demote', user=user, reason='stuck', **scope)
+        equal(user, relay.ok(SESSIONS, op='close', session=slow.handle,
+                             epoch=epoch, state='row 7'), {'states_lost': 1})
+        equal(user, successor.lead().get('state'), None)
+        equal(user, why_says(site, user, 'was discarded'), 1)
+    # This close only repeats the state of a resignation.
+    first, second = Session(relay, 'twice'), Session(relay, 'twice')
+    epoch = first.lead()['epoch']
+    first.do('resign', epoch=epoch, state='row 7')
+    equal('repeated', relay.ok(SESSIONS, op='close', session=first.handle,
+                               state='row 7'), {})
+    equal('state', second.lead()['state'], 'row 7')
+    equal('reports', why_says(site, 'twice', 'was discarded'), 0)
 
 
 def a_close_at_a_former_relay(lab: Lab) -> None:
@@ -738,7 +764,8 @@ if __name__ == '__main__':
          a_try_behind_a_dead_relay, a_silent_worker_returns,
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
          lost_states_are_reported, a_successor_never_shows_up,
-         the_last_session_takes_a_state_with_it, a_close_at_a_former_relay,
+         the_last_session_takes_a_state_with_it, a_state_comes_after_its_term,
+         a_close_at_a_former_relay,
          a_yield_without_a_handoff, a_close_after_a_missed_grant,
          states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

@@ -454,8 +454,9 @@ uint32_t http_session_report_lost(const struct baton_reply *closed)
     }
     log_write(
         LOG_WARN,
-        "states_lost session=%llu states=%lld why=\"no successor could take "
-        "them, and the cluster couldn't store them\" action=\"open the session "
+        "states_lost session=%llu states=%lld why=\"their term was over, or no "
+        "successor could take "
+        "them and the cluster couldn't store them\" action=\"open the session "
         "with stop_ms; if it has that, raise the policy's keys_max, "
         "shared_bytes_max or value_bytes_max, or the namespace's quota\"",
         (unsigned long long)closed->id, (long long)closed->detail);

@@ -1,4 +1,4 @@
-/* last_session.c - reports the states that end with their scope. */
+/* discards.c - reports the states that a session's end discards. */
 #include "session/emit.h"
 #include "session/handover/handover.h"
 #include "session/handover/record.h"
@@ -62,6 +62,17 @@ static bool has_reported(const struct apply *a, const struct session *s)
     return false;
 }
 
+static void emit_discard(struct apply *a, struct scope_ref ref,
+                         pool_index session, enum cause cause)
+{
+    struct event *e = emit_session(a, EVENT_STATE_DISCARDED, session);
+    e->lease = 0; /* its client has heard the last of this session */
+    e->group_scope = ref.device == 0;
+    e->epoch = scope_at(a->r, ref)->epoch;
+    e->cause = cause;
+    named_roles_state_discarded(a, session, cause);
+}
+
 static void report_discard(struct apply *a, struct scope_ref ref,
                            pool_index last_session)
 {
@@ -69,11 +80,7 @@ static void report_discard(struct apply *a, struct scope_ref ref,
     if (!ends_with_state(a->r, ref, last_session) || has_reported(a, s)) {
         return;
     }
-    struct event *e = emit_session(a, EVENT_STATE_DISCARDED, last_session);
-    e->lease = 0; /* its client has heard the last of this session */
-    e->group_scope = ref.device == 0;
-    e->epoch = scope_at(a->r, ref)->epoch;
-    named_roles_state_discarded(a, last_session);
+    emit_discard(a, ref, last_session, CAUSE_NONE);
     /* A close passes its state to an ordinary device even if it has lost the
      * group's baton, so a loss there needn't concern the caller. */
     const bool is_callers =
@@ -89,6 +96,11 @@ void handover_session_ends(struct apply *a, pool_index session)
     const struct session *s = session_at(r, session);
     const struct scope_ref device = {device_at(r, s->device)->group, s->device};
     const struct scope_ref group = {.group = device.group};
+    if (a->has_late_state) {
+        emit_discard(a, session_contends_for_slot(r, session) ? device : group,
+                     session, CAUSE_REPLACED);
+        a->out->reply.detail = 1;
+    }
     if (device_at(r, s->device)->sessions_n > 1) {
         return;
     }
@@ -106,8 +118,8 @@ void handover_session_ends(struct apply *a, pool_index session)
         report_discard(a, group, session);
     }
     /* A holder of both batons has passed the same state to the group. */
-    if (scope_at(r, device)->previous_session !=
-        scope_at(r, group)->previous_session) {
+    if (!a->has_late_state && scope_at(r, device)->previous_session !=
+                                  scope_at(r, group)->previous_session) {
         report_discard(a, device, session);
     }
 }
