@@ -455,10 +455,13 @@ def a_state_comes_after_its_term(lab: Lab) -> None:
                              epoch=epoch, state='row 7'), {'states_lost': 1})
         equal(user, successor.lead().get('state'), None)
         equal(user, why_says(site, user, 'was discarded'), 1)
-    # This close only repeats the state of a resignation.
-    first, second = Session(relay, 'twice'), Session(relay, 'twice')
+    # This close only repeats the state of a hand-off.
+    site.baton('policy', 'set', 'acme', '-', stdin='{"min_tenure_ms": 1000}')
+    first = Session(relay, 'twice', slots=1, priority=-100)
     epoch = first.lead()['epoch']
-    first.do('resign', epoch=epoch, state='row 7')
+    second = Session(relay, 'twice', slots=1, priority=100)
+    first.renew_until(lambda role: 'yield_ms' in role)
+    first.do('yield', epoch=epoch, state='row 7')
     equal('repeated', relay.ok(SESSIONS, op='close', session=first.handle,
                                state='row 7'), {})
     equal('state', second.lead()['state'], 'row 7')

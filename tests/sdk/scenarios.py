@@ -460,6 +460,7 @@ ALL = (failing_relays, no_relay, taking_turns, pages, partitions.all_languages)
 # once.
 SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
         slow_work.a_holder_that_never_stops, slow_work.saved_progress,
+        slow_work.a_worker_that_is_too_slow,
         jobs_once.once_that_dies, jobs_once.once_with_lost_answers,
         electors.an_elector_that_is_cut_off, electors.a_stop_during_an_outage,
         locks.limited_waits,

@@ -62,6 +62,19 @@ def a_slow_worker(crew: Crew, language: str, group: str) -> None:
                    if term['scope'] == end['scope']), end
 
 
+def a_worker_that_is_too_slow(crew: Crew, language: str, group: str) -> None:
+    """Its partition moves without the state, and its library says so."""
+    worker = crew.hire(language, bearer=token(ns='hasty'), REPORTS='1')
+    slow = worker.share(group, 2, stop_ms=SLOW_MS, stop_timeout_ms=1000)
+    settle([slow], [2])
+    other = worker.share(group, 2)
+    _, moved = settle([slow, other], [1, 1], EXPIRY_S)
+    equal('its state', [term.get('state') for term in moved.values()], [None])
+    until('it reports the loss', lambda: any(
+        "weren't handed over" in report['message']
+        for report in worker.records('report')))
+
+
 def states_of_a_pool(crew: Crew, language: str, group: str) -> None:
     """All slots go to the oldest waiter first, which passes two states on."""
     worker = crew.regulars[language]

@@ -30,6 +30,7 @@ type part struct {
 	until     time.Duration // the end of its term's right
 	over      Outcome       // why the worker must yield it: Handoff or Lost
 	save      saveOutcome
+	isOverdue bool // it was lost while its work was still stopping for a hand-off
 }
 
 func (p *part) isUnread() bool  { return p.phase == unread }

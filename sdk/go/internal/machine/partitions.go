@@ -122,6 +122,9 @@ func (m *Partitions) onFailure(failure Outcome) {
 		m.drain()
 	case request.Op == "save" && (p.mustErase() || p.over == Lost && failure == Conflict):
 		// Older relays have nothing to erase, and a lost partition refuses the save.
+		if p.isOverdue && !p.mustErase() {
+			m.emit(Unsaved{1})
+		}
 		m.noteSave(p, saved)
 	case request.Op == "save":
 		if p.over == Lost {
@@ -190,6 +193,7 @@ func (m *Partitions) takeList(role *Role, until time.Duration, read *part) {
 	}
 	for _, p := range m.parts.all {
 		if epochs[p.partition] != p.epoch {
+			p.isOverdue = p.isOverdue || p.over == Handoff && p.phase == stopping
 			p.over = Lost
 			m.endTerm(p, Lost, role.EndReason)
 		}

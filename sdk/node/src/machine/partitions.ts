@@ -65,6 +65,8 @@ interface Part extends Result {
   over?: "handoff" | "lost";
   /** The outcome of leaving its state in the cluster for the next holder. */
   save?: "saved" | "refused";
+  /** It was lost while its work was still stopping for a hand-off. */
+  isOverdue?: boolean;
 }
 
 const isRunning = ({ phase }: Part) =>
@@ -194,6 +196,8 @@ export class PartitionsMachine {
       const isMoot = mustErase(part) || (isLost && failure == "conflict");
       if (isLost && !isMoot) {
         this.#actions.push({ type: "report" });
+      } else if (part.isOverdue && !mustErase(part)) {
+        this.#actions.push({ type: "unsaved", count: 1 });
       }
       this.#noteSave(part, isMoot ? "saved" : "refused");
     } else if (op == "yield" && state != undefined) {
@@ -258,6 +262,7 @@ export class PartitionsMachine {
       if (epochs.get(part.partition) == part.epoch) {
         continue;
       }
+      part.isOverdue ||= part.over == "handoff" && part.phase == "stopping";
       part.over = "lost";
       this.#endTerm(part, "lost", endReason);
       // A yield could complete a hand-off without the unread state.

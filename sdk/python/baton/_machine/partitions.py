@@ -40,6 +40,8 @@ class Part:
     over: Literal['handoff', 'lost', None] = None  # why it must be yielded
     # The outcome of leaving its state in the cluster for the next holder.
     save: Literal['saved', 'refused', None] = None
+    # It was lost while its work was still stopping for a hand-off.
+    is_overdue: bool = False
 
     @property
     def is_running(self) -> bool:
@@ -236,6 +238,7 @@ class PartitionsMachine(Machine):
         return self._parts[partition]
 
     def _lose(self, part: Part, why: str) -> None:
+        part.is_overdue |= part.over == 'handoff' and part.phase == 'stopping'
         part.over = 'lost'
         self._end_term(part, 'lost', why)
         if part.phase == 'unread':
@@ -327,6 +330,8 @@ class PartitionsMachine(Machine):
         is_moot = part.result.must_erase or (is_lost and failure == 'conflict')
         if is_lost and not is_moot:
             self._emit('report')
+        elif part.is_overdue and not part.result.must_erase:
+            self._emit('unsaved', count=1)
         self._note_save(part, 'saved' if is_moot else 'refused')
 
     def _note_save(self, part: Part, save: Literal['saved', 'refused']) -> None:
