@@ -112,14 +112,22 @@ static void take_view(struct sim_page *p, const Pb__View *view)
     }
 }
 
+/* An activity ends when its device goes offline. That can also happen to a
+ * session that is resumed later, so the page checks its own view then, as
+ * web/src/host/activity.ts does. */
+static bool may_lack_activity(const struct sim_page *p,
+                              const Pb__TabState *state)
+{
+    return !state->resumed || p->view.devices[p->process.number].activity == 0;
+}
+
 void page_view_take(struct sim_page *p, const Pb__RelayFrame *f)
 {
     struct page_request *r = &p->view.update;
     if (f->body_case == PB__RELAY_FRAME__BODY_VIEW) {
         take_view(p, f->view);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_STATE &&
-               !f->state->resumed) {
-        /* An activity ends when its device goes offline. */
+               may_lack_activity(p, f->state)) {
         *r = (struct page_request){.note = p->view.activity};
     } else if (f->re != 0 && f->re == r->id) {
         r->id = 0;
