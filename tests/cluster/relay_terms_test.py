@@ -432,7 +432,7 @@ def the_last_session_takes_a_state_with_it(lab: Lab) -> None:
         equal(name, why_says(site, name, 'was discarded'), 1)
         for suffix, opened, closed in (
                 ('-kept', {}, {'state': 'row 7'}),
-                ('-finished', {'stop_ms': None}, {'state': 1, 'finished': True}),
+                ('-done', {'stop_ms': None}, {'state': 1, 'finished': True}),
                 ('-empty', {'stop_ms': None}, {})):
             user = name + suffix
             holder = Session(relay, user, **options, **opened)
