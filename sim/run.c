@@ -319,11 +319,17 @@ static bool read_all(struct sim_world *w)
 }
 
 /* L8, for every holder of a baton. A hand-off may be under way, and then the
- * new holder doesn't know yet. */
+ * new holder doesn't know yet. If its predecessor can't confirm that it has
+ * stopped, the holder rightly waits for a TTL (guarantee 2), which may be
+ * longer than our patience. */
 static bool await_told(struct sim_world *w)
 {
-    const uint64_t until = w->now_us + 10 * SIM_S;
+    const uint64_t rights_end = w->now_us + w->options.ttl_ms * SIM_MS;
+    uint64_t until = w->now_us + 10 * SIM_S;
     while (w->now_us < until && !oracle_all_told(w)) {
+        if (w->now_us < rights_end && oracle_any_waits(w)) {
+            until = max_u64(until, w->now_us + SIM_S);
+        }
         if (!go_on(w, 100 * SIM_MS)) {
             return false;
         }

@@ -180,7 +180,9 @@ void oracle_watch_event(struct sim_client *c, const Pb__Event *e);
 /* True if each holder in the log believes that it holds, except paused and
  * stopped ones. */
 bool oracle_all_told(const struct sim_world *w);
-/* Checks the same after enough time without faults. */
+/* True if the log says that a holder waits for its predecessor. */
+bool oracle_any_waits(const struct sim_world *w);
+/* Checks oracle_all_told() after enough time without faults. */
 void oracle_told_end(struct sim_world *w);
 /* Checks at the end that all necessary reports were made. */
 void oracle_end(struct sim_world *w);

@@ -305,6 +305,7 @@ static void on_granted(struct session_oracle *o, const Pb__Event *e,
                          ? e->previous_session
                          : 0;
     scope->epoch = e->epoch;
+    scope->waits = e->waits;
     scope->since_us = w->now_us;
     w->coverage.epoch_gt_10 += ++scope->grants_n == 11;
     put_reign(scope,
@@ -383,7 +384,11 @@ static void on_event(struct session_oracle *o, const Pb__Event *e)
     case PB__EVENT_KIND__GRANTED:
         on_granted(o, e, scope);
         break;
+    case PB__EVENT_KIND__FORMER_STOPPED:
+        scope->waits = false;
+        break;
     case PB__EVENT_KIND__VACATED:
+        scope->waits = false;
         scope->since_us = o->world->now_us;
         put_reign(scope, &(struct reign){e->revision, 0, scope->epoch,
                                          o->world->now_us});

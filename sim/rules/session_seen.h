@@ -53,6 +53,7 @@ struct scope_seen {
     uint64_t expired;
     /* since when two sessions can act as its holders; 0: they can't */
     uint64_t two_us;
+    bool waits; /* the holder may not begin until the former one has stopped */
 };
 
 /* A session that was ever opened. */

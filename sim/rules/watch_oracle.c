@@ -356,6 +356,17 @@ bool oracle_all_told(const struct sim_world *w)
     return first_untold(w, &r) == NULL;
 }
 
+bool oracle_any_waits(const struct sim_world *w)
+{
+    bool waits = false;
+    for (uint32_t g = 0; g < GROUPS_MAX; g++) {
+        for (uint32_t d = 0; d <= DEVICES_MAX; d++) {
+            waits |= w->sessions->scopes[g][d].waits;
+        }
+    }
+    return waits;
+}
+
 void oracle_told_end(struct sim_world *w)
 {
     struct reign r;

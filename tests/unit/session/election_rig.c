@@ -66,8 +66,11 @@ static const char *kind_word(enum event_kind kind)
         [EVENT_LEASE_OPENED] = "lease",
         [EVENT_LEASE_ENDED] = "ended",
         [EVENT_NODE_SEEN] = "node",
+        [EVENT_STATE_DISCARDED] = "discarded",
     };
-    return kind > 0 && kind < (int)countof(words) ? words[kind] : "?";
+    const bool is_known =
+        kind > 0 && kind < (int)countof(words) && words[kind] != NULL;
+    return is_known ? words[kind] : "?";
 }
 
 static const char *reason_word(enum grant_reason reason)

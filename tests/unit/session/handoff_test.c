@@ -346,7 +346,8 @@ static void test_state_of_a_bystander(void **state)
     assert_int_equal(rig_close(g, f.c, "not yours")->status, BATON_OK);
     assert_string_equal(g->text, "closed 4 closed\n"
                                  "granted laptop 3 demotion from 2 next 2\n"
-                                 "granted * 3 device from 2 next 0 closed\n");
+                                 "granted * 3 device from 2 next 0 closed\n"
+                                 "discarded 4 replaced\n");
     assert_state(g, LAPTOP, f.b, NULL);
     assert_state(g, ALICE, f.b, NULL);
     rig_free(g);
