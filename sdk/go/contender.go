@@ -213,7 +213,7 @@ func (l *contender) release() {
 	l.releasing.Do(func() {
 		l.term.end(ErrClosed)
 		l.term.isWorking.Store(false)
-		l.dispatch(machine.Returned{Result: l.term.result()})
+		l.dispatch(machine.Returned{Result: l.term.takeResult()})
 		l.await(context.Background(), nil)
 	})
 }

@@ -39,6 +39,8 @@ type Term struct {
 	handle  string
 	runKey  string     // set before the work of a Run begins
 	saving  sync.Mutex // gives concurrent saves the same order here and in the cluster
+	// A last state is on its way, and would replace any later save. Guarded by saving.
+	isStateFinal bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -75,12 +77,15 @@ func (t *Term) noteFailure() {
 	}
 }
 
-// result returns what the work leaves for the successor.
-func (t *Term) result() machine.Result {
+// takeResult returns what the work leaves for the successor.
+func (t *Term) takeResult() machine.Result {
+	t.saving.Lock()
+	defer t.saving.Unlock()
 	r := machine.Result{HadState: t.hadState.Load(), Finished: t.finished.Load(), Failed: t.failed.Load()}
 	if state := t.State(); len(state) > 0 {
 		r.State = stateWithKey(state, t.runKey)
 	}
+	t.isStateFinal = r.HadState || r.State != nil
 	return r
 }
 
@@ -149,14 +154,19 @@ func (t *Term) SetState(value any) error {
 
 // Save is like SetState, but stores the state in the cluster so that it survives
 // a crash. Saving nil erases it. You can still save during a hand-off. Once
-// leadership has passed on, Save fails with the status STALE_EPOCH.
+// leadership has passed on, Save fails with the status STALE_EPOCH. It may also
+// fail that way as soon as the work has returned.
 func (t *Term) Save(ctx context.Context, value any) error {
 	state, err := newPayload(value)
 	if err != nil {
 		return err
 	}
-	t.hadState.CompareAndSwap(false, len(state) > 0)
 	t.saving.Lock()
+	if t.isStateFinal {
+		t.saving.Unlock()
+		return &Error{Status: "STALE_EPOCH", Message: "the work has returned, so its state is final", Code: 409}
+	}
+	t.hadState.CompareAndSwap(false, len(state) > 0)
 	before, body := t.state.Swap(&state), t.saveRequest(state)
 	t.saving.Unlock()
 	err = t.call(ctx, body)

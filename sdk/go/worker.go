@@ -190,7 +190,7 @@ func (w *worker) serve(p *part) {
 	w.lock()
 	defer w.mu.Unlock()
 	delete(w.running, p.term.Partition)
-	w.step(machine.Returned{Partition: p.term.Partition, Expired: reason == ErrExpired, Result: p.term.result()})
+	w.step(machine.Returned{Partition: p.term.Partition, Expired: reason == ErrExpired, Result: p.term.takeResult()})
 }
 
 // runWithRetries returns why the term has ended, or nil if the work ended first.

@@ -450,6 +450,7 @@ BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         values.deep_values, values.saved_secrets, jobs_once.once_with_progress,
         jobs_once.once_in_local_time, slow_work.states_without_a_waiter,
         slow_work.finished_work, slow_work.finished_partitions,
+        slow_work.a_save_after_the_work,
         slow_work.finished_at_an_older_relay, locks.why_learns_of_a_failure,
         roles.roles_of_a_user, roles.roles_of_a_room)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,

@@ -137,6 +137,24 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
     part(heir.lead(group).leads(), state=3)
 
 
+def a_save_after_the_work(crew: Crew, language: str, group: str) -> None:
+    """A timer may outlive the work. Its save is refused if the work's last
+    state would replace it."""
+    one, two = crew.pair(language)
+    share = one.share(group, 1, state='last', returns=True)
+    until('it rests', lambda: share.has('right_ends'))
+    until('its term has ended', lambda: not share.use('right', partition=0))
+    # The library takes the last state just after it has ended the term.
+    refusal = until('it refuses', lambda: share.refusal(
+        'save', partition=0, value='last'))
+    part(refusal, status='STALE_EPOCH', code=409)
+    assert share.refusal('save', partition=0, value='late')
+    heir = two.share(group, 1)
+    crew.joined(group, 2)
+    share.stop()
+    part(settle([heir], [1])[0][0], state='last')
+
+
 def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
     """Work that was stopped or has failed resumes in its next run."""
     one, two = crew.pair(language)

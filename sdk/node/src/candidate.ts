@@ -126,7 +126,8 @@ export class Candidate
       this.#isReleased = true;
       this.#onOverrun = undefined;
       term?.end(new TermEnded("closed"));
-      this.send(term ? { type: "returned", ...term.result } : { type: "stop" });
+      const result = term?.takeResult();
+      this.send(result ? { type: "returned", ...result } : { type: "stop" });
     }
     return this.done;
   }
@@ -314,7 +315,7 @@ export class Candidate
     }
     this.term?.end(new TermEnded("stopped"));
     this.#kept?.drop();
-    const last = this.machine.lastRequests(this.term?.result);
+    const last = this.machine.lastRequests(this.term?.takeResult());
     // A second close follows each one with a state, which may be refused.
     const closes = [...this.#closing, ...last].flatMap((one) =>
       one.state == undefined

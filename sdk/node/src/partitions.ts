@@ -218,7 +218,7 @@ export class Worker
     term.end(new TermEnded("closed"));
     this.#terms.delete(partition);
     const expired = term.ended.reason.reason == "expired";
-    this.send({ type: "returned", partition, expired, ...term.result });
+    this.send({ type: "returned", partition, expired, ...term.takeResult() });
   }
 
   async #callWork(term: HeldTerm): Promise<void> {
@@ -275,7 +275,8 @@ export class Worker
 
   exit(): LastRequests {
     this.#terms.forEach((term) => term.end(new TermEnded("stopped")));
-    const resultOf = (partition: number) => this.#terms.get(partition)?.result;
+    const resultOf = (partition: number) =>
+      this.#terms.get(partition)?.takeResult();
     const requests = this.machine.lastRequests(resultOf);
     return this.#session.forThread(this.#withSession(requests));
   }

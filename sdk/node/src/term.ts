@@ -1,5 +1,5 @@
 import { now } from "./clock.js";
-import { MAX_RUN, overrun, passes, TermEnded } from "./errors.js";
+import { BatonError, MAX_RUN, overrun, passes, TermEnded } from "./errors.js";
 import type { Grant, Request, Result } from "./machine/session.js";
 import type { Session } from "./session.js";
 import type { Abortable, Run, Term } from "./types.js";
@@ -31,6 +31,8 @@ export class HeldTerm implements Term {
   readonly #holder: Holder;
   #until: number;
   #hadState: boolean;
+  /** A last state is on its way, and would replace any later save. */
+  #isStateFinal = false;
   #isFinished = false;
   #hasFailed = false;
   /** The work has taken the signal, or a call has shown it the term's end. */
@@ -93,6 +95,10 @@ export class HeldTerm implements Term {
   }
 
   async save(state: unknown, options?: Abortable): Promise<void> {
+    if (this.#isStateFinal) {
+      const message = "the work has returned, so its state is final";
+      throw new BatonError("STALE_EPOCH", message, 409);
+    }
     const former = this.state;
     // Otherwise the hand-over would replace the progress by an older state.
     this.state = state;
@@ -121,7 +127,7 @@ export class HeldTerm implements Term {
     return Object.assign(this, { key, attempt });
   }
 
-  get result(): Result {
+  takeResult(): Result {
     const stored = this.#storedState ?? undefined;
     const isBytes = isBinary(stored) && !isBlob(stored);
     const isEmpty = isBytes && !(stored as ArrayBuffer).byteLength;
@@ -129,6 +135,7 @@ export class HeldTerm implements Term {
     const { reason } = this.#controller.signal;
     const failed = this.#hasFailed || reason?.why == MAX_RUN;
     const finished = this.#isFinished;
+    this.#isStateFinal = state != undefined || this.#hadState;
     return { state, hadState: this.#hadState, finished, failed };
   }
 

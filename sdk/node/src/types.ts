@@ -264,7 +264,8 @@ export interface Term<State = unknown> {
   right(): number;
   /**
    * Sets `state` and stores it in the cluster, so that it survives a crash.
-   * `undefined` erases it.
+   * `undefined` erases it. Call it before your work returns. A later call may
+   * fail with `STALE_EPOCH`.
    */
   save(state: State | undefined, options?: Abortable): Promise<void>;
   /**

@@ -52,7 +52,7 @@ class LockDriver(ClaimDriver[LockMachine]):
         if self.machine.holds or self.machine.state == 'lost':
             term = self.begun.result()
             term._end('closed')
-            self.step('returned', **term._result()._asdict())
+            self.step('returned', **term._take_result()._asdict())
         else:
             self.stop()
 

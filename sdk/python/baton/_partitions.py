@@ -233,7 +233,7 @@ class PartitionsDriver(Driver[PartitionsMachine]):
     def _return(self, work: _Work, runs_again: bool) -> None:
         del self.works[work.term.partition]
         self.step('returned', partition=work.term.partition, expired=runs_again,
-                  **work.term._result()._asdict())
+                  **work.term._take_result()._asdict())
 
     # Reports
 

@@ -11,7 +11,7 @@ from ._latch import Latch
 from ._machine.session import Result
 from ._route import Route, passes
 from ._time import now
-from ._types import Fields, Reason, Status, TermEnded
+from ._types import BatonError, Fields, Reason, Status, TermEnded
 
 R = TypeVar('R', bound='AsyncRun')
 
@@ -49,6 +49,7 @@ class AsyncTerm:
     _linked: Link | None = None
     _block_loop: asyncio.AbstractEventLoop | None = None  # of `async with`
     _has_published = False  # so an elector's own value is outdated
+    _is_state_final = False  # it is on its way, and would replace a later save
 
     def __init__(self, epoch: int, state: Any, until: float, *, slot: int = 0,
                  partition: int = 0) -> None:
@@ -87,10 +88,14 @@ class AsyncTerm:
     async def save(self, state: Any) -> None:
         """Sets `state` and stores it in the cluster, so that it survives a
         crash. None erases it. You can still save after being told to stop,
-        until leadership has passed on."""
+        until your work returns or leadership has passed on."""
         former, self.state = self.state, state
         self._had_state |= state is not None
         try:
+            # After the assignment, because another thread may take the result.
+            if self._is_state_final:
+                raise BatonError('STALE_EPOCH', 'the work has returned, so its '
+                                 'state is final', 409)
             await self._write('save', state=self._stored(),
                               partition=self._link.scope.get('partition'))
         except Exception as error:
@@ -126,8 +131,10 @@ class AsyncTerm:
         """Returns the state as the cluster keeps it."""
         return self.state
 
-    def _result(self) -> Result:
+    def _take_result(self) -> Result:
+        self._is_state_final = True
         state = self._stored()
+        self._is_state_final = self._had_state or not _is_empty(state)
         return Result(None if _is_empty(state) else state, self._had_state,
                       self._finished, self._failed)
 
