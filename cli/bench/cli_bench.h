@@ -65,7 +65,9 @@ struct bench_slot {
     uint64_t sequence; /* 0: none */
     uint64_t session;  /* churn: the opened session, to be closed next */
     uint64_t op;
-    bool counts; /* false during the warm-up */
+    enum bench_kind kind;
+    bool counts;       /* false during the warm-up */
+    bool is_postponed; /* the node has asked us to send it again later */
 };
 
 struct bench_conn {
@@ -81,6 +83,7 @@ struct bench_conn {
     uint64_t renew_ns; /* when the next renewal is due */
     uint64_t renew_sent_ns;
     uint64_t renew_number;
+    uint64_t retry_ns; /* when to repeat the postponed requests; 0: none */
     /* The clock is read once for the requests that leave together, and once for
      * the answers that arrived together. */
     uint64_t now_ns;
@@ -92,6 +95,8 @@ struct bench_answer {
     uint64_t id;
     uint64_t reply_id;
     uint32_t status;
+    uint32_t reason;
+    uint32_t retry_ms;
     uint32_t next_ms;
     struct bytes message;
     bool watch;
@@ -156,6 +161,8 @@ void bench_templates(struct bench *b);
 /* Sends a request on a free slot; one must be free. */
 void bench_send(struct bench *b, struct bench_conn *k, enum bench_kind kind,
                 uint64_t op, uint64_t session);
+/* Sends the request that the slot describes. */
+void bench_send_slot(struct bench *b, struct bench_conn *k, uint32_t at);
 void bench_send_plain(struct bench *b, struct bench_conn *k,
                       enum bench_kind kind);
 void bench_first_error(struct bench *b, const char *what, struct bytes message);

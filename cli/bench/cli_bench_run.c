@@ -134,6 +134,38 @@ static void renew_if_due(struct bench *b, struct bench_conn *k, uint64_t now_ns)
     bench_send_plain(b, k, BENCH_RENEW);
 }
 
+/* A node says BUSY without a reason for a moment, for example just after its
+ * election. Any client repeats such a request, so it is no error. A limit has a
+ * reason, and counts as one. Returns true if the request will be repeated. */
+static bool postpone(struct bench_conn *k, const struct bench_answer *a)
+{
+    if (a->status != BATON_BUSY || a->reason != REASON_NONE) {
+        return false;
+    }
+    if (k->retry_ns == 0) {
+        k->retry_ns = bench_now_ns() + (uint64_t)a->retry_ms * 1000000;
+    }
+    return true;
+}
+
+static void repeat_if_due(struct bench *b, struct bench_conn *k,
+                          uint64_t now_ns)
+{
+    if (k->retry_ns == 0 || now_ns < k->retry_ns) {
+        return;
+    }
+    k->retry_ns = 0;
+    if (k->lease == 0) {
+        bench_send_plain(b, k, BENCH_LEASE);
+    }
+    for (uint32_t at = 0; at < b->pipeline; at++) {
+        if (k->slots[at].is_postponed) {
+            k->slots[at].is_postponed = false;
+            bench_send_slot(b, k, at);
+        }
+    }
+}
+
 static void count(struct bench *b, uint64_t sent_ns, uint64_t now_ns)
 {
     histogram_add(&b->histogram, now_ns - sent_ns);
@@ -152,6 +184,10 @@ static void take_operation(struct bench *b, struct bench_conn *k,
         k->now_ns = bench_now_ns();
     }
     struct bench_slot *s = &k->slots[at];
+    if (postpone(k, a)) {
+        s->is_postponed = true;
+        return;
+    }
     if (s->sequence != 0) {
         window_finish(&k->window, s->sequence);
     }
@@ -233,6 +269,9 @@ static void take_frame(struct bench *b, struct bench_conn *k, struct bytes body)
         fail(b, "the node closed the connection", a.message);
         return;
     case BENCH_ID_LEASE:
+        if (postpone(k, &a)) {
+            return;
+        }
         if (a.status != 0 || a.reply_id == 0) {
             fail(b, "no lease", a.message);
             return;
@@ -309,6 +348,7 @@ static void work(struct bench *b)
         before = b->sent;
         for (uint64_t i = 0; i < conns_n(b) && !b->failed; i++) {
             renew_if_due(b, &b->conns[i], now_ns);
+            repeat_if_due(b, &b->conns[i], now_ns);
             send_some(b, &b->conns[i]);
         }
         /* Fill in small rounds, so that all leases get the same number. */

@@ -246,16 +246,22 @@ static void put_names(const struct bench *b, const struct bench_template *t,
     }
 }
 
-static void fill_body(const struct bench *b, struct bench_conn *k,
+/* Returns the next sequence if the request needs one, or 0. */
+static uint64_t take_sequence(struct bench_conn *k,
+                              const struct bench_template *t)
+{
+    return t->sequence != BENCH_ABSENT ? window_take(&k->window) : 0;
+}
+
+static void fill_body(const struct bench *b, const struct bench_conn *k,
                       const struct bench_template *t, uint8_t *body,
-                      uint64_t *out_sequence)
+                      uint64_t sequence)
 {
     memcpy(body, t->body, t->n);
     put_fixed(body, t->lease, k->lease);
     if (t->sequence != BENCH_ABSENT) {
-        *out_sequence = window_take(&k->window);
-        ASSERT(*out_sequence != 0);
-        put_padded(body + t->sequence, *out_sequence);
+        ASSERT(sequence != 0);
+        put_padded(body + t->sequence, sequence);
         put_padded(body + t->first, k->window.first);
     }
     if (t->secret != BENCH_ABSENT) {
@@ -273,19 +279,26 @@ static void transmit(struct bench *b, struct bench_conn *k,
     }
 }
 
+void bench_send_slot(struct bench *b, struct bench_conn *k, uint32_t at)
+{
+    const struct bench_slot *s = &k->slots[at];
+    const struct bench_template *t = &b->templates[s->kind];
+    uint8_t body[BENCH_BODY_BYTES];
+    fill_body(b, k, t, body, s->sequence);
+    put_fixed(body, t->id, at + 1);
+    put_fixed(body, t->session, s->session);
+    put_names(b, t, body, s->op);
+    transmit(b, k, t, body);
+}
+
 void bench_send(struct bench *b, struct bench_conn *k, enum bench_kind kind,
                 uint64_t op, uint64_t session)
 {
     ASSERT(k->free_n > 0);
-    const struct bench_template *t = &b->templates[kind];
     uint32_t at = k->free[--k->free_n];
     struct bench_slot *s = &k->slots[at];
-    uint8_t body[BENCH_BODY_BYTES];
-    s->sequence = 0;
-    fill_body(b, k, t, body, &s->sequence);
-    put_fixed(body, t->id, at + 1);
-    put_fixed(body, t->session, session);
-    put_names(b, t, body, op);
+    s->kind = kind;
+    s->sequence = take_sequence(k, &b->templates[kind]);
     s->op = op;
     s->session = session;
     s->counts = b->phase == PHASE_RUN && b->sent >= b->warm;
@@ -297,7 +310,7 @@ void bench_send(struct bench *b, struct bench_conn *k, enum bench_kind kind,
         b->sent_ns[op] = s->sent_ns;
     }
     b->sent++;
-    transmit(b, k, t, body);
+    bench_send_slot(b, k, at);
 }
 
 void bench_send_plain(struct bench *b, struct bench_conn *k,
@@ -312,8 +325,7 @@ void bench_send_plain(struct bench *b, struct bench_conn *k,
     const struct bench_template *t = &b->templates[kind];
     ASSERT(ids[kind] != 0);
     uint8_t body[BENCH_BODY_BYTES];
-    uint64_t sequence = 0;
-    fill_body(b, k, t, body, &sequence);
+    fill_body(b, k, t, body, take_sequence(k, t));
     put_fixed(body, t->id, ids[kind]);
     if (t->number != BENCH_ABSENT) {
         put_padded(body + t->number, ++k->renew_number);
@@ -384,8 +396,14 @@ bool bench_look(struct bytes body, struct bench_answer *out)
         case 3: /* status */
             out->status = (uint32_t)f.value;
             break;
+        case 4: /* reason */
+            out->reason = (uint32_t)f.value;
+            break;
         case 5: /* message */
             out->message = f.bytes;
+            break;
+        case 8: /* retry_ms */
+            out->retry_ms = (uint32_t)f.value;
             break;
         case 11: /* reply.id */
             out->reply_id = value_in(f.bytes, 3);

@@ -7,6 +7,7 @@ import urllib.parse
 
 import wire
 from lab import Relay, equal, path_of, run, until
+from net import Net
 
 SCOPE = 'acme/alice/laptop'
 
@@ -345,6 +346,20 @@ def bench_beyond_the_limit(lab):
     assert done.returncode >= 0 and 'the first: BUSY' in done.stderr, done
 
 
+def bench_in_a_new_cluster(lab):
+    """Its first leader postpones commands until the log records the members'
+    versions, which takes a while between distant nodes."""
+    for delay_s in (0.05, 0.15):
+        cluster = lab.cluster(start=False, election_ms=3000, heartbeat_ms=300)
+        Net(cluster, 'peer', delays={node.id: delay_s for node in cluster})
+        cluster.start()
+        until('a node leads', lambda: any(
+            'role=leader' in node.said() for node in cluster), 60)
+        found = lab.baton(cluster, 'bench', 'churn', '--total', 500)
+        equal('operations and errors', (found['total'], found['errors']),
+              (500, 0))
+
+
 def long_status(lab):
     """The table of batons is cut off, and its last line counts the rest."""
     cluster = lab.cluster(size=1)
@@ -409,5 +424,6 @@ def http_pages(lab):
 if __name__ == '__main__':
     run([bad_names, bad_leases, bad_capabilities, bad_commands,
          limits_are_named, watch_limits_are_named, wrong_usage,
-         bench_without_a_result, bench_beyond_the_limit, long_status,
-         http_metrics, http_health, http_reads, http_names, http_pages])
+         bench_without_a_result, bench_beyond_the_limit,
+         bench_in_a_new_cluster, long_status, http_metrics, http_health,
+         http_reads, http_names, http_pages])
