@@ -105,9 +105,8 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         }
         if (c->kept.client_has_cursor) {
             /* Early copies are kept messages that are sent before the cluster
-             * has stored them. The new tab has missed those so far, so the hub
-             * forgets which it has sent. */
-            hub_copies_forget(c);
+             * has stored them. The new tab has missed those so far. */
+            hub_copies_restart(c);
         }
         /* Kept messages may wait in the cluster for the new tab. */
         hub_catchup_wake(h, c);

@@ -30,9 +30,10 @@
 #define MARKS_MAX    32
 
 /* A ring with the ids of the newest copies that a connection has taken, or of a
- * group's newest kept messages or their writers. */
+ * group's newest kept messages or their writers. Its size is a power of two. */
 struct copies {
-    uint64_t n; /* all ids so far; the next goes to ids[n % size] */
+    uint64_t n;            /* all ids so far; the next goes to ids[n % size] */
+    uint64_t n_at_restart; /* see hub_copies_restart() */
     uint32_t size;
     uint64_t ids[];
 };
@@ -43,27 +44,39 @@ struct copy_mark {
     uint64_t position; /* 0: unknown */
 };
 
-/* The newest mark of each sender whose copies a connection has taken. Beyond
- * MARKS_MAX senders, a new one replaces the oldest. */
-struct copy_marks {
-    uint64_t n;
-    struct copy_mark all[MARKS_MAX];
+/* The highest positions of one sender's copies that a connection has taken. */
+struct sender_marks {
+    uint64_t sender;
+    uint64_t since_restart;
+    uint64_t ever;
 };
 
-static bool ring_has(const struct copies *copies, uint64_t id)
+/* Beyond MARKS_MAX senders, a new one replaces the oldest. */
+struct copy_marks {
+    uint64_t n;
+    struct sender_marks all[MARKS_MAX];
+};
+
+static bool newest_have(uint64_t n, const struct copies *copies, uint64_t id)
 {
-    const uint64_t n = copies == NULL ? 0 : min_u64(copies->n, copies->size);
-    for (uint64_t i = 0; i < n; i++) {
-        if (copies->ids[i] == id) {
+    for (uint64_t age = 1; age <= min_u64(n, copies->size); age++) {
+        if (copies->ids[(copies->n - age) & (copies->size - 1)] == id) {
             return true;
         }
     }
     return false;
 }
 
+static bool ring_has(const struct copies *copies, uint64_t id)
+{
+    return copies != NULL && newest_have(copies->n, copies, id);
+}
+
 bool hub_copies_has(const struct browser_conn *c, uint64_t id)
 {
-    return ring_has(c->kept.copies, id);
+    const struct copies *copies = c->kept.copies;
+    return copies != NULL &&
+           newest_have(copies->n - copies->n_at_restart, copies, id);
 }
 
 /* Makes the first ring from NULL, or doubles a ring that is just full. */
@@ -74,6 +87,7 @@ static struct copies *grow(struct copies *copies)
     copies = realloc(copies, sizeof *copies + size * sizeof *copies->ids);
     ASSERT(copies != NULL);
     copies->n = n;
+    copies->n_at_restart = n == 0 ? 0 : copies->n_at_restart;
     copies->size = size;
     return copies;
 }
@@ -88,6 +102,16 @@ static void remember(uint64_t id, struct copies **ring, uint32_t size_max)
     }
     copies->ids[copies->n % copies->size] = id;
     copies->n++;
+}
+
+void hub_copies_restart(struct browser_conn *c)
+{
+    if (c->kept.copies != NULL) {
+        c->kept.copies->n_at_restart = c->kept.copies->n;
+    }
+    for (size_t i = 0; c->kept.marks != NULL && i < MARKS_MAX; i++) {
+        c->kept.marks->all[i].since_restart = 0;
+    }
 }
 
 void hub_copies_forget(struct browser_conn *c)
@@ -274,7 +298,8 @@ static struct copy_mark mark_of(const Pb__Delivery *d, uint64_t since)
                               since};
 }
 
-static struct copy_mark *find_mark(struct copy_marks *marks, uint64_t sender)
+static struct sender_marks *find_marks(struct copy_marks *marks,
+                                       uint64_t sender)
 {
     const uint64_t n = marks == NULL ? 0 : min_u64(marks->n, MARKS_MAX);
     for (uint64_t i = 0; i < n; i++) {
@@ -285,23 +310,37 @@ static struct copy_mark *find_mark(struct copy_marks *marks, uint64_t sender)
     return NULL;
 }
 
+/* True if some tab of the connection has a copy of a later message of the
+ * sender, but not this message. Tabs from before the last restart have all
+ * copies that the connection has ever taken, and drop their repeats. */
+static bool is_overtaken(const struct browser_conn *c, struct copy_mark mark,
+                         uint64_t id)
+{
+    const struct sender_marks *marks = find_marks(c->kept.marks, mark.sender);
+    if (marks == NULL || mark.position == 0) {
+        return false;
+    }
+    return (mark.position < marks->since_restart && !hub_copies_has(c, id)) ||
+           (mark.position < marks->ever && !ring_has(c->kept.copies, id));
+}
+
 /* A refusal that doesn't reach the log, as at a write quota, leaves no dedup
  * record. So the cluster can still keep an earlier attempt of that message,
  * which a paused relay has held, after the sender has gone on without it. */
 bool hub_copies_overtook(const struct browser_conn *c, const Pb__KeptMessage *m)
 {
-    const struct copy_mark mark = mark_of(m->delivery, m->since);
-    const struct copy_mark *newest = find_mark(c->kept.marks, mark.sender);
-    return newest != NULL && mark.position != 0 &&
-           mark.position < newest->position &&
-           !hub_copies_has(c, m->delivery->id);
+    return is_overtaken(c, mark_of(m->delivery, m->since), m->delivery->id);
 }
 
 /* Checks the order for a client that can't. A sender that has moved starts a
  * new chain at its new relay, and mail from two relays comes in any order.
  * Returns false if the connection has taken a later copy of this sender. */
-static bool advance_mark(struct browser_conn *c, struct copy_mark mark)
+static bool advance_mark(struct browser_conn *c, struct copy_mark mark,
+                         uint64_t id)
 {
+    if (is_overtaken(c, mark, id)) {
+        return false;
+    }
     if (mark.position == 0) {
         return true;
     }
@@ -309,13 +348,13 @@ static bool advance_mark(struct browser_conn *c, struct copy_mark mark)
         c->kept.marks = calloc(1, sizeof *c->kept.marks);
         ASSERT(c->kept.marks != NULL);
     }
-    struct copy_marks *marks = c->kept.marks;
-    struct copy_mark *newest = find_mark(marks, mark.sender);
-    if (newest != NULL) {
-        newest->position = max_u64(newest->position, mark.position);
-        return newest->position == mark.position;
+    struct sender_marks *marks = find_marks(c->kept.marks, mark.sender);
+    if (marks == NULL) {
+        marks = &c->kept.marks->all[c->kept.marks->n++ % MARKS_MAX];
+        *marks = (struct sender_marks){.sender = mark.sender};
     }
-    marks->all[marks->n++ % MARKS_MAX] = mark;
+    marks->since_restart = mark.position;
+    marks->ever = max_u64(marks->ever, mark.position);
     return true;
 }
 
@@ -350,7 +389,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
-        if (!checks && !advance_mark(c, mark_of(&d, copy->since))) {
+        if (!checks && !advance_mark(c, mark_of(&d, copy->since), d.id)) {
             continue;
         }
         remember(d.id, &c->kept.copies, IDS_MAX);

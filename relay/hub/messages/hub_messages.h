@@ -183,13 +183,17 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
 /* Call it when a tab returns to this relay on a new connection. Notes in the
  * tab whether this relay still knows all of the tab's confirmed messages. */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t);
-/* True if the connection has taken a copy of the message with this id. */
+/* True if the connection has taken a copy of the message with this id since the
+ * last hub_copies_restart(). */
 bool hub_copies_has(const struct browser_conn *c, uint64_t id);
 /* True if the connection has taken a copy of a later message of m's sender, but
  * none of `m`, and its client wouldn't notice the wrong order. */
 bool hub_copies_overtook(const struct browser_conn *c,
                          const Pb__KeptMessage *m);
-/* Frees those ids and marks, so the connection takes the same copies again. */
+/* Lets the connection take the same copies again, for a new tab. Its other tabs
+ * still get no copy after a later one of the same sender. */
+void hub_copies_restart(struct browser_conn *c);
+/* Frees the connection's record of its copies. */
 void hub_copies_forget(struct browser_conn *c);
 /* Empties the group's recent senders, and frees their memory. */
 void hub_copies_forget_group(struct hub_group *g);

@@ -715,6 +715,30 @@ static void copies_from_two_relays_stay_in_order(void **state)
     }
 }
 
+/* The new tab gets the same copies again. The older tab would drop only those,
+ * so a copy that the connection has never taken must still keep its order. */
+static void a_new_tab_doesnt_reorder_the_copies(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    k->features &= ~(uint64_t)PB__FEATURE__FEATURE_WRITERS;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    const hub_conn phone = phone_returns(k, k->revision);
+    const uint64_t since = k->revision + 100;
+    const struct mailed_copy copies[] = {{KIT_OTHER_LEASE + 1, 1, 0, 0, false},
+                                         {KIT_OTHER_LEASE, 2, 0, 0, true},
+                                         {KIT_OTHER_LEASE, 3, 2, 0, true}};
+    mail_copy_of(k, 1, &copies[1], since);
+    mail_copy_of(k, 1, &copies[2], since);
+    kit_open_tab(k, phone, 2, "second");
+    kit_wait(k, 20);
+    for (size_t i = 0; i < countof(copies); i++) {
+        say_forget(k);
+        mail_copy_of(k, 1, &copies[i], since);
+        assert_int_equal(strstr(said->text, "early") != NULL, copies[i].taken);
+    }
+}
+
 /* Another relay stores the tablet's message with this id. */
 static void keep_elsewhere(struct kit *k, Pb__Delivery d, uint64_t since)
 {
@@ -818,6 +842,7 @@ int main(void)
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
         TEST(copies_from_two_relays_stay_in_order),
+        TEST(a_new_tab_doesnt_reorder_the_copies),
         TEST(a_copy_from_before_the_connection_is_withheld),
         TEST(a_kept_message_behind_a_later_copy_becomes_a_gap),
         TEST(a_repeat_behind_an_unconfirmed_message_is_withheld),
