@@ -197,8 +197,8 @@ static void say_unkept(const struct cli *c, const struct baton_reply *closed)
         (void)snprintf(
             text, sizeof text,
             "states lost without a successor: %lld; the cluster keeps them "
-            "only with --stop-timeout, and within the policy's keys_max, "
-            "shared_bytes_max and value_bytes_max",
+            "only from a current term, with --stop-timeout, and within the "
+            "policy's keys_max, shared_bytes_max and value_bytes_max",
             (long long)closed->detail);
         cli_say(c, text);
     }

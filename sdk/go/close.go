@@ -57,7 +57,7 @@ type closeAnswer struct {
 
 func (a closeAnswer) report(c *Client, whose string) {
 	if a.StatesLost > 0 {
-		c.report(fmt.Errorf("baton: states of %s lost without a successor: %d; raise the policy's keys_max, shared_bytes_max or value_bytes_max", whose, a.StatesLost))
+		c.report(fmt.Errorf("baton: states of %s lost without a successor: %d; unless the term had already ended, raise the policy's keys_max, shared_bytes_max or value_bytes_max", whose, a.StatesLost))
 	}
 }
 

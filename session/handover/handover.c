@@ -245,7 +245,7 @@ static bool is_repeated(const struct registry *r, pool_index session,
     const struct scope_ref group = {.group = device.group};
     return bytes_same(state_record_blob(r, device), state) ||
            bytes_same(state_record_blob(r, group), state) ||
-           progress_contains(r, group, session, state);
+           progress_equals(r, group, session, state);
 }
 
 static void pass_if_unseen(struct registry *r, struct scope_ref ref,

@@ -111,6 +111,24 @@ bool blob_begins(const struct cells *cells, struct blob b, struct bytes start)
     return bytes_same(start, (struct bytes){p.data, start.n});
 }
 
+bool blob_ends(const struct cells *cells, struct blob b, struct bytes end)
+{
+    ASSERT(end.n <= b.n);
+    size_t skip = b.n - end.n;
+    for (struct piece p = piece_first(b);; p = piece_next(cells, p)) {
+        const size_t from = min_u64(skip, p.n);
+        const size_t n = p.n - from;
+        if (n != 0 && memcmp(end.data, p.data + from, n) != 0) {
+            return false;
+        }
+        if (n == end.n) {
+            return true;
+        }
+        skip -= from;
+        end = (struct bytes){end.data + n, end.n - n};
+    }
+}
+
 void blob_drop(struct cells *cells, struct blob b)
 {
     memset(b.head, 0, piece_first(b).n);

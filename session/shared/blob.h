@@ -29,6 +29,8 @@ void blob_replace(struct cells *cells, struct blob b, struct bytes start);
 void blob_get(const struct cells *cells, struct blob b, uint8_t *out, size_t n);
 /* True if the blob begins with `start`. It must be at least as long. */
 bool blob_begins(const struct cells *cells, struct blob b, struct bytes start);
+/* Likewise for its last bytes. */
+bool blob_ends(const struct cells *cells, struct blob b, struct bytes end);
 /* Zeroes the bytes, and frees the chunks. */
 void blob_drop(struct cells *cells, struct blob b);
 /* Call this after the owner has moved. */

@@ -175,6 +175,11 @@ bool record_begins(const struct registry *r, pool_index s, struct bytes start)
     return blob_begins(&r->shared.cells, record_blob(r, s), start);
 }
 
+bool record_ends(const struct registry *r, pool_index s, struct bytes end)
+{
+    return blob_ends(&r->shared.cells, record_blob(r, s), end);
+}
+
 uint32_t *record_due_at(const struct registry *r, pool_index s)
 {
     struct shared_record *record = record_at(r, s);

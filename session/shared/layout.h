@@ -69,9 +69,10 @@ uint64_t item_expires_ms(const struct shared_item *item);
 /* Of an item: its key, writer and value. Of group data or a tombstone: its
  * name. */
 struct blob record_blob(const struct registry *r, pool_index s);
-/* Like blob_get() and blob_begins(). */
+/* Like blob_get(), blob_begins() and blob_ends(). */
 void record_get(const struct registry *r, pool_index s, uint8_t *out, size_t n);
 bool record_begins(const struct registry *r, pool_index s, struct bytes start);
+bool record_ends(const struct registry *r, pool_index s, struct bytes end);
 /* Returns its place among the deadlines; NULL: it never has one. */
 uint32_t *record_due_at(const struct registry *r, pool_index s);
 

@@ -310,6 +310,15 @@ bool progress_contains(const struct registry *r, struct scope_ref ref,
     return s != 0 && (state.n == 0 || value_bytes(item_at(r, s)) == state.n);
 }
 
+bool progress_equals(const struct registry *r, struct scope_ref ref,
+                     pool_index session, struct bytes state)
+{
+    struct progress_key k;
+    const pool_index s = key_for(r, ref, session, &k) ? version_at(r, &k) : 0;
+    return s != 0 && value_bytes(item_at(r, s)) == state.n &&
+           record_ends(r, s, state);
+}
+
 bool progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)
 {
     const pool_index s = find_version(a->r, ref);

@@ -53,10 +53,14 @@ void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state);
 /* True if the scope has a key, and the session has stop_ms. */
 bool progress_may_leave(const struct registry *r, struct scope_ref ref,
                         pool_index session);
-/* True if the key contains this state, or for an empty `state`, any state. The
- * scope may be vacant, so `session` is one of its contenders. */
+/* True if an earlier write of this state has reached the key, or for an empty
+ * `state`, that of any state. It compares only the sizes. The scope may be
+ * vacant, so `session` is one of its contenders. */
 bool progress_contains(const struct registry *r, struct scope_ref ref,
                        pool_index session, struct bytes state);
+/* Compares the bytes, for a state that may never have been written. */
+bool progress_equals(const struct registry *r, struct scope_ref ref,
+                     pool_index session, struct bytes state);
 /* Removes the left state of a held scope, unless it was left after that
  * revision. Returns true if it removed one. */
 bool progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);

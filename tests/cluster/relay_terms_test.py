@@ -455,6 +455,15 @@ def a_state_comes_after_its_term(lab: Lab) -> None:
                              epoch=epoch, state='row 7'), {'states_lost': 1})
         equal(user, successor.lead().get('state'), None)
         equal(user, why_says(site, user, 'was discarded'), 1)
+    for state, lost in (('row 6', {}), ('row 7', {'states_lost': 1})):
+        user = 'saved-' + state[-1]
+        slow, successor = (Session(relay, user, device=name) for name in 'ab')
+        epoch = slow.lead()['epoch']
+        slow.do('save', epoch=epoch, state='row 6')
+        operate(relay, 'demote', user=user, reason='stuck')
+        equal(user, relay.ok(SESSIONS, op='close', session=slow.handle,
+                             epoch=epoch, state=state), lost)
+        equal(user, successor.lead().get('state'), 'row 6')
     # This close only repeats the state of a hand-off.
     site.baton('policy', 'set', 'acme', '-', stdin='{"min_tenure_ms": 1000}')
     first = Session(relay, 'twice', slots=1, priority=-100)

@@ -455,10 +455,8 @@ uint32_t http_session_report_lost(const struct baton_reply *closed)
     log_write(
         LOG_WARN,
         "states_lost session=%llu states=%lld why=\"their term was over, or no "
-        "successor could take "
-        "them and the cluster couldn't store them\" action=\"open the session "
-        "with stop_ms; if it has that, raise the policy's keys_max, "
-        "shared_bytes_max or value_bytes_max, or the namespace's quota\"",
+        "successor could take them and the cluster couldn't store them\" "
+        "action=\"run baton why for the group\"",
         (unsigned long long)closed->id, (long long)closed->detail);
     return (uint32_t)closed->detail;
 }

@@ -139,7 +139,7 @@ export class Session {
         .fork()
         .call<Fields>(SESSIONS_PATH, request, { mostMs });
       if (statesLost) {
-        const message = `states of ${this.#opening.user} lost without a successor: ${statesLost}; raise the policy's keys_max, shared_bytes_max or value_bytes_max`;
+        const message = `states of ${this.#opening.user} lost without a successor: ${statesLost}; unless the term had already ended, raise the policy's keys_max, shared_bytes_max or value_bytes_max`;
         const error = new BatonError("LIMIT", message);
         this.relays.reportFailure("keeping the last state", error);
       }

@@ -165,5 +165,6 @@ class Session:
                 answer = await self._route.fork().call(PATH, older, 0, timeout)
         if lost := answer.get('states_lost'):
             LOG.warning('baton: states of %s lost without a successor: %d; '
-                        "raise the policy's keys_max, shared_bytes_max or "
+                        'unless the term had already ended, raise the '
+                        "policy's keys_max, shared_bytes_max or "
                         'value_bytes_max', self._options.name, lost)
