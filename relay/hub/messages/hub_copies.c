@@ -376,6 +376,8 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     d.target = m->target;
     d.to_tab = m->to_tab;
     struct fanout fanout = {.delivery = &d};
+    /* Older relays leave m->since out. */
+    const struct copy_mark mark = mark_of(&d, max_u64(m->since, copy->since));
     const bool is_kept = ring_has(g->senders.kept, message_hash(&d));
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         const bool checks = client_checks_order(c, &d);
@@ -389,7 +391,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
-        if (!checks && !advance_mark(c, mark_of(&d, copy->since), d.id)) {
+        if (!checks && !advance_mark(c, mark, d.id)) {
             continue;
         }
         remember(d.id, &c->kept.copies, IDS_MAX);

@@ -308,6 +308,16 @@ static uint64_t confirmed_up_to(struct hub *h, const struct tab *t,
                       : max_u64(since, t->device->confirmed_revision);
 }
 
+/* Orders the messages of a sender that doesn't number them: one with a higher
+ * result was sent later. Returns 0 if that is unknown. A connection that can't
+ * attach comes just after the tab's earlier attachment. */
+static uint64_t position_of(struct hub *h, const struct tab *t,
+                            const Pb__Delivery *d)
+{
+    const uint64_t since = only_here_since(h, t, d);
+    return since != 0 && t->attachment.since == 0 ? since + 1 : since;
+}
+
 static void route(struct hub *h, struct browser_conn *c,
                   const Pb__TabSend *send, uint32_t re)
 {
@@ -342,7 +352,7 @@ static void route(struct hub *h, struct browser_conn *c,
         copy.message = &m;
         copy.after = confirmed_up_to(h, t, send, &d);
         copy.since = t->attachment.since;
-        m.since = d.writer == 0 ? copy.since : 0;
+        m.since = d.writer == 0 ? position_of(h, t, &d) : 0;
         hub_write_message(h, c, re, &copy);
     } else {
         struct reply_address reply_to = hub_reply_address(c, re);
