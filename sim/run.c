@@ -325,7 +325,8 @@ static bool read_all(struct sim_world *w)
 static bool await_told(struct sim_world *w)
 {
     const uint64_t rights_end = w->now_us + w->options.ttl_ms * SIM_MS;
-    uint64_t until = w->now_us + 10 * SIM_S;
+    const uint64_t patience_end = w->now_us + 10 * SIM_S;
+    uint64_t until = patience_end;
     while (w->now_us < until && !oracle_all_told(w)) {
         if (w->now_us < rights_end && oracle_any_waits(w)) {
             until = max_u64(until, w->now_us + SIM_S);
@@ -334,6 +335,7 @@ static bool await_told(struct sim_world *w)
             return false;
         }
     }
+    w->coverage.excused_holder_waits += w->now_us > patience_end;
     oracle_told_end(w);
     return w->failure.verdict == SIM_PASS;
 }
@@ -395,11 +397,14 @@ static bool await_steady_leaders(struct sim_world *w)
 static bool await_delivery(struct sim_world *w, uint64_t promised_us)
 {
     const uint64_t trip_us = lasting_slowest_trip_us(w);
+    const uint64_t watch_us = lasting_watch_detour_us(w);
     uint64_t until_us = promised_us;
     uint64_t trip_end_us = w->now_us + trip_us;
     uint64_t revision = oracle_committed(w); /* when that trip began */
-    while (!relay_world_delivered(w->relays, w->now_us >= until_us)) {
-        if (w->now_us >= until_us || !go_on(w, 100 * SIM_MS)) {
+    while (!relay_world_delivered(
+        w->relays,
+        (struct delivery_deadlines){until_us, until_us + watch_us})) {
+        if (w->failure.verdict != SIM_PASS || !go_on(w, 100 * SIM_MS)) {
             return false;
         }
         if (w->now_us >= trip_end_us) {
@@ -408,8 +413,9 @@ static bool await_delivery(struct sim_world *w, uint64_t promised_us)
             revision = oracle_committed(w);
         }
     }
+    w->coverage.excused_watch_slow_link += w->now_us >= until_us + 100 * SIM_MS;
     w->coverage.excused_write_displaced +=
-        w->now_us >= promised_us + 100 * SIM_MS;
+        until_us > promised_us && w->now_us >= promised_us + 100 * SIM_MS;
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "sim/chaos/lasting.h"
 
+#include "sim/library/watcher.h"
 #include "sim/relay/page.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/scenario.h"
@@ -195,19 +196,30 @@ void lasting_break(struct sim_world *w, int64_t core)
     }
 }
 
-uint64_t lasting_slowest_trip_us(const struct sim_world *w)
+static uint64_t slowest_trip_below(const struct sim_world *w, uint64_t limit_us)
 {
     uint64_t slowest_us = 0;
     for (uint32_t a = 1; a < SIM_HOSTS_END; a++) {
         for (uint32_t b = 1; b < a; b++) {
             const uint64_t trip_us =
                 sim_net_extra_us(w->net, a, b) + sim_net_extra_us(w->net, b, a);
-            if (trip_us < SLOW_TRIP_US) {
+            if (trip_us < limit_us) {
                 slowest_us = max_u64(slowest_us, trip_us);
             }
         }
     }
     return slowest_us;
+}
+
+uint64_t lasting_slowest_trip_us(const struct sim_world *w)
+{
+    return slowest_trip_below(w, SLOW_TRIP_US);
+}
+
+uint64_t lasting_watch_detour_us(const struct sim_world *w)
+{
+    return slowest_trip_below(w, WATCHER_SILENCE_MS * SIM_MS) -
+           lasting_slowest_trip_us(w);
 }
 
 uint64_t lasting_detours_us(const struct sim_world *w)

@@ -20,5 +20,8 @@ uint64_t lasting_slowest_trip_us(const struct sim_world *w);
 /* Returns the time that promise 90 adds for further broken relays, and for
  * links that are slow but work. */
 uint64_t lasting_detours_us(const struct sim_world *w);
+/* A link that is too slow for sessions can still work for a watch, which leaves
+ * only a silent relay. Returns the time that such a link adds for watches. */
+uint64_t lasting_watch_detour_us(const struct sim_world *w);
 
 #endif

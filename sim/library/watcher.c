@@ -9,7 +9,6 @@
 
 #define STATUS_FORBIDDEN 403
 
-#define SILENCE_MS 5000u
 /* A relay refuses a watch within 6 s. */
 #define FIRST_MS 8000u
 /* of all blocks */
@@ -122,7 +121,7 @@ void watcher_take(struct http_watcher *w, const struct process_input *in)
         return;
     }
     char *text = process_text(in->body);
-    w->route.due_ms = w->route.process->now_ms + SILENCE_MS;
+    w->route.due_ms = w->route.process->now_ms + WATCHER_SILENCE_MS;
     for (char *rest = text; w->route.waits && rest != NULL && rest[0] != 0;) {
         take_line(w, strsep(&rest, "\n"));
     }

@@ -9,6 +9,9 @@
 #include "sim/library/feed_oracle.h"
 #include "sim/library/relay_route.h"
 
+/* A watch leaves a relay that has been silent for this long. */
+#define WATCHER_SILENCE_MS 5000u
+
 struct http_watcher {
     struct relay_route route;
     struct feed_seen seen;

@@ -161,10 +161,11 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x)
     sim_client_wake(p->client, r->world->now_us);
 }
 
-bool relay_world_delivered(struct relay_world *r, bool last)
+bool relay_world_delivered(struct relay_world *r, struct delivery_deadlines by)
 {
-    return r == NULL || (feed_oracle_converged(r->feeds, last) &&
-                         page_oracle_delivered(r->oracle, last));
+    return r == NULL ||
+           (page_oracle_delivered(r->oracle, r->world->now_us >= by.pages_us) &&
+            feed_oracle_converged(r->feeds, r->world->now_us >= by.watches_us));
 }
 
 bool relay_world_converged(struct relay_world *r, bool last)

@@ -83,8 +83,13 @@ void relay_world_act(struct relay_world *r, const struct sim_action *x);
 /* True if pages, workers and watches have all that they must get in the end.
  * With `last`, the first thing missing fails the run. */
 bool relay_world_converged(struct relay_world *r, bool last);
-/* The same, for writes, messages and watches alone. */
-bool relay_world_delivered(struct relay_world *r, bool last);
+struct delivery_deadlines {
+    uint64_t pages_us;
+    uint64_t watches_us;
+};
+/* The same, for writes, messages and watches alone. Anything that is missing at
+ * its deadline fails the run. */
+bool relay_world_delivered(struct relay_world *r, struct delivery_deadlines by);
 
 /* Removes the events of this part from the batch. */
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);

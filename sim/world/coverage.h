@@ -257,6 +257,8 @@
     X(excused_waiter_overtaken)                                                \
     X(excused_session_erased)                                                  \
     X(excused_write_held)                                                      \
+    X(excused_watch_slow_link)                                                 \
+    X(excused_holder_waits)                                                    \
     X(excused_write_displaced)                                                 \
     X(excused_message_before_tab)                                              \
     X(excused_append_split)                                                    \
