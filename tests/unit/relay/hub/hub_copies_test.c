@@ -201,6 +201,40 @@ static void copies_continue_if_both_return_to_this_relay(void **state)
     }
 }
 
+/* The cluster has kept message 1 of the laptop's former connection, but nobody
+ * here has learned that. The laptop gives no sequences, and can't attach. */
+static void a_message_from_before_a_reconnect_becomes_a_gap(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    static const struct kit_hello laptop = {"alice", "laptop", "mail", 102};
+    Pb__Cursor cursor = PB__CURSOR__INIT;
+    cursor.stream = k->cluster;
+    cursor.revision = k->revision;
+    k->kept = &cursor;
+    k->away = true;
+    hub_disconnect(k->hub, 1, k->now_ms);
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 300);
+    send_to(k, 2, "");
+    assert_non_null(strstr(said->text, "2: delivery from laptop/mail to 1: 2"));
+    say_forget(k);
+    Pb__Delivery d = PB__DELIVERY__INIT;
+    d.device = (char *)laptop.device;
+    d.tab = (char *)laptop.tab;
+    d.id = 1;
+    Pb__KeptMessage m = PB__KEPT_MESSAGE__INIT;
+    m.target = PB__TARGET__TARGET_ALL;
+    m.delivery = &d;
+    m.since = laptop.session;
+    uint8_t payload[128];
+    k->away = false;
+    shelf_add(k, "",
+              (struct bytes){payload, pb__kept_message__pack(&m, payload)});
+    kit_wait(k, 1000);
+    assert_non_null(strstr(said->text, "2: cursor gap"));
+}
+
 /* The laptop's cursor doesn't reveal that it has used another relay. This relay
  * has missed the event on its lease, too, but its group cache shows the move.
  */
@@ -820,6 +854,7 @@ int main(void)
         TEST(a_receiver_that_reconnects_gets_the_copies_again),
         TEST(a_sender_without_a_session_says_what_came_before),
         TEST(copies_continue_if_both_return_to_this_relay),
+        TEST(a_message_from_before_a_reconnect_becomes_a_gap),
         TEST(copies_stop_if_the_sender_has_been_elsewhere),
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
