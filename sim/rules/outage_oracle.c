@@ -45,6 +45,11 @@ void oracle_outage_entry(struct sim_world *w, const Pb__Command *c,
                          uint64_t proposed_us)
 {
     struct outages_seen *o = &w->sessions->outages;
+    /* A leader that commits only its first entry has served nobody, and must
+     * not hide an outage (node_outage.c). */
+    if (c != NULL && c->op_case == PB__COMMAND__OP_TERM_START) {
+        return;
+    }
     if (w->now_us >= o->committed_us + PAUSE_US) {
         o->paused_us = w->now_us;
     }
