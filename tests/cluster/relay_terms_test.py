@@ -477,6 +477,39 @@ def a_state_comes_after_its_term(lab: Lab) -> None:
     equal('reports', why_says(site, 'twice', 'was discarded'), 0)
 
 
+def ignored_states_are_reported(lab: Lab) -> None:
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin='{"min_tenure_ms": 1000}')
+
+    def is_ignored(session: Session, op: str, **fields: Any) -> bool:
+        return site.one.ok(SESSIONS, op=op, session=session.handle,
+                           **fields).get('state_ignored', False)
+
+    for user, is_late in (('late', True), ('punctual', False)):
+        first = Session(site.one, user, slots=1, priority=-100, stop_ms=None)
+        epoch = first.lead()['epoch']
+        assert is_ignored(first, 'yield', epoch=epoch, state='too early')
+        second = Session(site.two, user, slots=1, priority=100)
+        if is_late:
+            first.renew_until(lambda role: not role['leads'])
+        else:
+            first.renew_until(lambda role: 'yield_ms' in role)
+        equal(user, is_ignored(first, 'yield', epoch=epoch, state='row 7'),
+              is_late)
+        equal(user, second.lead().get('state'), None if is_late else 'row 7')
+        assert is_ignored(first, 'yield', epoch=epoch, state='row 7')
+        assert not is_ignored(first, 'yield', epoch=epoch)
+
+    expired = Session(site.one, 'expired', ttl_ms=2000)
+    expired.lead()
+    successor = Session(site.two, 'expired')
+    successor.lead()
+    assert is_ignored(expired, 'close', state='row 7')
+    assert not is_ignored(expired, 'close')
+    assert not is_ignored(successor, 'close', state='row 8')
+    assert is_ignored(successor, 'close', state='row 8')
+
+
 def a_close_at_a_former_relay(lab: Lab) -> None:
     """The close comes while the answer to the relay's attach is on its way."""
     cluster = lab.cluster(size=1, start=False)
@@ -777,7 +810,7 @@ if __name__ == '__main__':
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
          lost_states_are_reported, a_successor_never_shows_up,
          the_last_session_takes_a_state_with_it, a_state_comes_after_its_term,
-         a_close_at_a_former_relay,
+         ignored_states_are_reported, a_close_at_a_former_relay,
          a_yield_without_a_handoff, a_close_after_a_missed_grant,
          states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

@@ -456,7 +456,9 @@ uint32_t http_session_report_lost(const struct baton_reply *closed)
         LOG_WARN,
         "states_lost session=%llu states=%lld why=\"their term was over, or no "
         "successor could take them and the cluster couldn't store them\" "
-        "action=\"run baton why for the group\"",
+        "action=\"unless their term was over, open the session with stop_ms; "
+        "if it has that, raise the policy's keys_max, shared_bytes_max or "
+        "value_bytes_max, or the namespace's quota\"",
         (unsigned long long)closed->id, (long long)closed->detail);
     return (uint32_t)closed->detail;
 }

@@ -403,6 +403,16 @@ decisive_failure(const struct session_job *request)
     return first;
 }
 
+/* A yield succeeds even without a hand-off, and a close even without a session,
+ * so that the caller can repeat both. Only the caller knows whether an earlier
+ * attempt may have passed the state on. */
+static bool has_ignored_state(const struct session_job *request)
+{
+    const struct api_request *r = &request->job->request;
+    return (r->op == OP_YIELD || r->op == OP_CLOSE) && r->data.n != 0 &&
+           !request->ops[0].passed_state;
+}
+
 void sessions_answer(struct session_job *request)
 {
     struct backend_job *job = request->job;
@@ -436,6 +446,9 @@ void sessions_answer(struct session_job *request)
     }
     if (request->states_lost > 0) {
         json_put_number(&w, "states_lost", request->states_lost);
+    }
+    if (has_ignored_state(request)) {
+        json_put_flag(&w, "state_ignored", true);
     }
     if (request->crowded) {
         json_put_flag(&w, "crowded", true);

@@ -490,6 +490,9 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
     const bool yields = session_command_is_yield(op->action);
+    op->passed_state |= reply->status == BATON_OK &&
+                        (yields || (op->action == ACT_CLOSE &&
+                                    !session_op_params(op)->sessions.detach));
     if (op->action == ACT_CLOSE) {
         op->request->states_lost += http_session_report_lost(reply);
         if (reply->reason == REASON_OTHER_LEASE ||

@@ -91,6 +91,8 @@ struct session_op {
     bool acted;
     /* The cluster has accepted this operation's yield of that baton. */
     bool yielded[BATONS_N];
+    /* The cluster has accepted a yield or close with the request's state. */
+    bool passed_state;
     /* The cluster refused this operation's first open, because a session with
      * that tab name exists, perhaps from the caller's earlier attempt. If that
      * session ends before we have renewed it, the operation opens again. */
