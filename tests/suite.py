@@ -33,7 +33,7 @@ LONG_UNIT_TESTS = '''
     election_random_test raft_random_test ranking_test registry_random_test
     rows_test group_cache_random_test hub_random_test turn_bounds_test
     sim_linear_test store_bundle_test store_crash_test store_fault_test
-    store_images_test partitions_test store_layers_test codec_test
+    store_images_test partitions_test store_layers_test codec_bounds_test
 '''.split()
 # They run only in the full tier, and so do those that wait long or start Redis.
 FULL_UNIT_TESTS = LONG_UNIT_TESTS + '''
@@ -148,7 +148,11 @@ def c_tests(options: Namespace) -> list[Test]:
     tests = []
     for plain, debug in zip(program_tests('plain', options),
                             program_tests('debug', options)):
-        if Path(plain.title).name in FULL_UNIT_TESTS:
+        if plain.title == 'unit/codec_bounds_test':
+            # It has its own guards, and sanitizers make it ten times slower.
+            tests += [in_full_tier(plain, 'unit'), dataclasses.replace(
+                in_full_tier(debug, 'asan'), tier=SOAK)]
+        elif Path(plain.title).name in FULL_UNIT_TESTS:
             tests.append(in_full_tier(debug, 'unit'))
         else:
             tests += [plain, in_full_tier(debug, 'asan')]

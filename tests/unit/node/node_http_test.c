@@ -430,8 +430,9 @@ static void test_the_overview_has_the_last_hour(void **state)
                      RECENT_EVENTS_MAX);
     assert_int_not_equal(count("\"group\":\"g59\""), 0);
 
-    for (uint32_t i = 0; i < TREND_SAMPLES + 10; i++) {
-        lab_stall(&rig->lab, 1, TREND_SAMPLE_MS);
+    /* A stall of a whole sample would be recorded as an outage. */
+    for (uint32_t i = 0; i < 5 * (TREND_SAMPLES + 10); i++) {
+        lab_stall(&rig->lab, 1, TREND_SAMPLE_MS / 5);
         lab_settle(&rig->lab);
     }
     assert_int_equal(get("/overview?samples=99999999999"), 200);

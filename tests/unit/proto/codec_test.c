@@ -224,6 +224,7 @@ static size_t encode_into(const ProtobufCMessage *m, size_t room)
     return n;
 }
 
+/* codec_bounds_test.c tries all smaller sizes. */
 static void test_encodes_only_if_it_fits(void **state)
 {
     (void)state;
@@ -232,9 +233,8 @@ static void test_encodes_only_if_it_fits(void **state)
         struct arenas a = fresh_arenas();
         ProtobufCMessage *m = fill_message(all.types[i], 0, &a.filled);
         size_t n = codec_size(m);
-        for (size_t room = 0; room < n; room++) {
-            assert_int_equal(encode_into(m, room), 0);
-        }
+        assert_int_equal(encode_into(m, n / 2), 0);
+        assert_int_equal(encode_into(m, n == 0 ? 0 : n - 1), 0);
         assert_int_equal(encode_into(m, n), n);
     }
 }
