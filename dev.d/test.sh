@@ -29,7 +29,7 @@ prepare_tests() {
     # For a whole tier, one command installs all Debian packages.
     if [[ " $*" =~ \ [^-] ]]; then
         need_packages "${packages[@]}"
-    elif [[ " $* " =~ \ --(all|slow|full)\  ]]; then
+    elif [[ " $* " =~ \ --(all|slow|ci|full)\  ]]; then
         need_node "${packages[@]}" "${TEST_PACKAGES[@]}" \
             "${BROWSER_PACKAGES[@]}" "${WEB_PACKAGES[@]}" \
             "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}" \

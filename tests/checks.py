@@ -17,12 +17,14 @@ import version  # of site_scons/, which tidy puts into the path
 
 ROOT = catalog.ROOT
 CLANG_TIDY = 'clang-tidy-22'
+TIDY_SETTINGS = ('.clang-tidy', 'tests/.clang-tidy')
 # Has a file for each result without findings.
 CACHE = os.path.join(catalog.CACHE, 'clang-tidy')
 CACHE_DAYS = 30
-# The static analyzer takes three quarters of clang-tidy's time. CI runs it on
-# the sources that this many commits have changed, and the soak tier on all.
-RECENT_COMMITS = 100
+# CI checks the sources that recent commits have changed. ./dev test --all also
+# checks the others, but leaves their static analysis to the soak tier, because
+# that takes three quarters of clang-tidy's time.
+RECENT_COMMITS_MIN = 50
 STAGE = os.path.join(ROOT, 'build', 'stage')
 PUBLIC = re.compile(r'baton_\w+|status_name|status_text')
 
@@ -140,20 +142,49 @@ def tidy_one(entry, settings, analyze):
     return made.stdout or made.stderr
 
 
-def older_sources(root: str, commits: int) -> set[str]:
-    """Returns the C sources that neither the last commits nor the working tree
-    have changed. A changed header counts for the source of the same name.
-    Without that much history, no source is older."""
+def recent_commits() -> int:
+    """A busy day has more commits than the minimum, and they count too."""
+    since = '--since=@%d' % (version.source_time() - 86400)
+    return max(RECENT_COMMITS_MIN,
+               int(version.git('rev-list', '--count', since, 'HEAD') or 0))
+
+
+def unchanged_files(root: str, commits: int) -> set[str]:
+    """Returns the files that neither the last commits nor the working tree have
+    changed. A changed header also counts for the source of the same name.
+    Without that much history, there are none."""
     def listed(*arguments: str) -> set[str]:
         return set(subprocess.run(['git', '-C', root, *arguments], check=True,
                                   capture_output=True, text=True).stdout.split())
 
     try:
         changed = listed('diff', '--name-only', 'HEAD~%d' % commits, '--')
-        return listed('ls-files', '*.c') - {re.sub(r'\.h$', '.c', path)
-                                            for path in changed}
+        return listed('ls-files') - changed - {re.sub(r'\.h$', '.c', path)
+                                               for path in changed}
     except subprocess.CalledProcessError:
         return set()
+
+
+def includes_of(source: str) -> set[str]:
+    """Returns the source and its headers, without the generated ones."""
+    seen: dict[str, str] = {}
+    headers_of(source, seen)
+    paths = {os.path.relpath(path, ROOT) for path in seen}
+    return {path for path in paths if not path.startswith('build/')}
+
+
+def covering(includes: dict[str, set[str]], unchanged: set[str]) -> set[str]:
+    """Returns the changed sources, and one more for each changed header that
+    none of them includes. If the settings have changed, it returns all."""
+    if not unchanged.issuperset(TIDY_SETTINGS):
+        return set(includes)
+    chosen = set(includes) - unchanged
+    covered = unchanged.union(*(includes[source] for source in chosen))
+    for source in sorted(includes):
+        if not includes[source] <= covered:
+            chosen.add(source)
+            covered |= includes[source]
+    return chosen
 
 
 def forget_old():
@@ -164,19 +195,25 @@ def forget_old():
             os.unlink(stamp.path)
 
 
-def clang_tidy(workers, folder=''):
+def clang_tidy(workers: int, folder: str = '',
+               only_recent: bool = False) -> str:
     """Checks each source that has changed since its last result without
     findings. With a folder, the analyzer covers all its sources. Otherwise it
-    covers recent changes, and the other checks cover the whole tree."""
-    older = set() if folder else older_sources(ROOT, RECENT_COMMITS)
+    covers recent changes, and the other checks cover the whole tree unless
+    `only_recent` is set."""
+    older = set() if folder else unchanged_files(ROOT, recent_commits())
     with open(os.path.join(ROOT, 'compile_commands.json'),
               encoding='utf-8') as file:
         # A file shared by several programs has an entry for each.
         entries = list({entry['file']: entry for entry in json.load(file)
                         if entry['file'].startswith(folder)
                         and not entry['file'].startswith('build/')}.values())
+    if only_recent:
+        recent = covering({entry['file']: includes_of(entry['file'])
+                           for entry in entries}, older)
+        entries = [entry for entry in entries if entry['file'] in recent]
     settings = b''
-    for path in ('.clang-tidy', 'tests/.clang-tidy'):
+    for path in TIDY_SETTINGS:
         with open(os.path.join(ROOT, path), 'rb') as file:
             settings += file.read()
     settings += subprocess.run([CLANG_TIDY, '--version'], check=True,

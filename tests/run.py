@@ -10,8 +10,10 @@ NAME is a test (raft_test, tidy), a kind (unit, script, fuzz, asan, tsan,
 check, install, sim, scenario, lmdb, web, sdk, smoke, cluster, sanitized,
 browser, example), kind/test, or a pattern of these with *.
 
---all      runs the quick tier and the full tier, as CI does
+--all      runs the quick tier and the full tier
 --slow     leaves out the quick tier, for a run that follows it
+--ci       is like --slow, but runs only one group of tests/rotation.py, and
+           clang-tidy only on recent changes
 --soak     runs the soak tier, which is part of ./dev soak
 --list     names the chosen tests, and runs none
 --needs    names the things that ./dev must install for them
@@ -32,19 +34,26 @@ import time
 
 import builds
 import durations
+import rotation
 import suite
 import summary
+from checks import version
 from rows import FULL, QUICK, SOAK, Test
 from scheduler import Scheduler
 
 
 def arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(usage=__doc__)
-    for flag in ('--all', '--slow', '--soak', '--list', '--needs', '--no-build',
-                 '--rewrite', '--record', '--debug', '--coverage', '--full'):
+    for flag in ('--all', '--slow', '--ci', '--soak', '--list', '--needs',
+                 '--no-build', '--rewrite', '--record', '--debug', '--coverage',
+                 '--full'):
         parser.add_argument(flag, action='store_true')
     parser.add_argument('names', nargs='*')
-    return parser.parse_intermixed_args(words)
+    options = parser.parse_intermixed_args(words)
+    options.slow |= options.ci
+    options.resting = (rotation.resting(version.commit_time())
+                       if options.ci and not options.names else [])
+    return options
 
 
 def choose(tests: list[Test], options: argparse.Namespace) -> list[Test]:
@@ -55,7 +64,8 @@ def choose(tests: list[Test], options: argparse.Namespace) -> list[Test]:
         tests = [test for test in tests
                  if any('coverage' in target for target in test.targets)]
     if not options.names:
-        return [test for test in tests if test.tier in tiers]
+        return rotation.without([test for test in tests if test.tier in tiers],
+                                options.resting)
     # A kind or a pattern reaches the soak tier only with --soak.
     return [test for test in tests
             if any(test.matches(name) for name in options.names)
@@ -91,6 +101,9 @@ def main() -> int:
     results = scheduler.results
     durations.record(results, suite.all_tests(options), options.record)
     print('\n'.join(durations.slowest(results, time.monotonic() - started)))
+    if options.resting:
+        print('Not run, because it is not their turn: '
+              + ', '.join(options.resting))
     bad = [summary.Failure(result.test, again(result.test), result.failed)
            for result in results if result.failed]
     if bad:

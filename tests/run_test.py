@@ -193,8 +193,21 @@ def analyzer_covers_recent_changes(_):
         git('add', '.')
         git('commit', '-m', 'Add sources')
     write('edited.c', 'untracked.c')
-    must(checks.older_sources(root, 1) == {'old.c'}, 'only one is unchanged')
-    must(not checks.older_sources(root, 2), 'the history is too short')
+    must(checks.unchanged_files(root, 1) == {'old.c'}, 'only one is unchanged')
+    must(not checks.unchanged_files(root, 2), 'the history is too short')
+
+
+def ci_lints_every_changed_file(_):
+    includes = {'a.c': {'a.c', 'a.h'}, 'b.c': {'b.c', 'a.h', 'inline.h'},
+                'c.c': {'c.c', 'inline.h'}}
+    files = set(checks.TIDY_SETTINGS).union(*includes.values())
+    for changed, linted in (('', ''), ('a.c a.h', 'a.c'), ('inline.h', 'b.c'),
+                            ('inline.h c.c', 'c.c'),
+                            ('tests/.clang-tidy', 'a.c b.c c.c')):
+        found = checks.covering(includes, files - set(changed.split()))
+        must(found == set(linted.split()), (changed, found))
+    must(checks.covering(includes, set()) == set(includes), 'without history')
+    must('util/arena.h' in checks.includes_of('proto/codec.c'), 'its headers')
 
 
 def threads_choose_the_sanitizer(_: None) -> None:
@@ -229,5 +242,6 @@ if __name__ == '__main__':
                           reason_of_each, reason_of_a_file, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
                           analyzer_covers_recent_changes,
+                          ci_lints_every_changed_file,
                           threads_choose_the_sanitizer,
                           calls_form_no_circle))

@@ -12,6 +12,7 @@ import commands
 import durations
 import isolation
 import results
+import rotation
 import run
 import suite
 import summary
@@ -43,6 +44,19 @@ def each_test_is_in_one_tier(_):
     counts = collections.Counter(chosen() + chosen('--slow') + chosen('--soak'))
     must(len(counts) == len(TABLE) == counts.total(), counts.most_common(3))
     must(set(chosen('--all')) == set(chosen() + chosen('--slow')), '--all')
+
+
+def ci_runs_each_test_within_its_rotation(_):
+    full = run.choose(TABLE, run.arguments(['--slow']))
+    days = [rotation.without(full, rotation.resting(day * rotation.DAY_SECONDS))
+            for day in range(len(rotation.GROUPS))]
+    must(set().union(*days) == set(full), 'a test never has its turn')
+    must(all(len(day) < len(full) for day in days), 'a day runs everything')
+    for pattern in sum(rotation.GROUPS, ()):
+        must(rotation.without(full, [pattern]) != full, pattern)
+    must(chosen('--ci') in [[test.title for test in tests]
+                            for tests in (*days, full)], '--ci')
+    must(not rotation.resting(None), 'without a commit, all tests run')
 
 
 def names_choose_tests(_):
@@ -145,7 +159,8 @@ def real_time_tests_get_their_own_network(folder):
 
 if __name__ == '__main__':
     sys.exit(run_in_folders(
-        each_test_is_in_one_tier, names_choose_tests,
+        each_test_is_in_one_tier, ci_runs_each_test_within_its_rotation,
+        names_choose_tests,
         the_table_names_what_exists, the_quick_tier_builds_one_variant,
         tests_wait_for_their_build, light_tests_run_together,
         heavy_tests_take_turns_and_the_longest_begins, computation_gives_way,

@@ -4,8 +4,8 @@ Each test is in one tier:
 
     quick   ./dev test. It builds one variant, without sanitizers, and needs no
             browser, third-party server or second compiler.
-    full    ./dev test --all, and so CI: sanitizers, linters, real clusters,
-            browsers and earlier releases.
+    full    ./dev test --all: sanitizers, linters, real clusters, browsers and
+            earlier releases. CI runs it too, but see rotation.py.
     soak    ./dev soak: further seeds, trial runs of the benchmarks, and the
             static analyzer on sources that haven't changed recently.
 
@@ -178,7 +178,7 @@ def script(title: str, tier: str, line: str, **more: Any) -> Test:
     return Test(title, tier, [interpreter + words], **more)
 
 
-def checks() -> list[Test]:
+def checks(options: Namespace) -> list[Test]:
     plain, stage = ['bin-plain'], ['stage']
     commands = ['compile_commands.json', 'build/debug/proto']
     # tests/.clang-tidy turns the analyzer off for the tests.
@@ -209,7 +209,8 @@ def checks() -> list[Test]:
         check('check/pure', FULL, 'checks.pure()',
               targets=['build/release/pure']),
         check('check/header-filter', FULL, 'checks.header_filter()'),
-        check('check/clang-tidy', FULL, 'checks.clang_tidy(%d)' % CORES,
+        check('check/clang-tidy', FULL,
+              'checks.clang_tidy(%d, only_recent=%s)' % (CORES, options.ci),
               targets=commands, seconds=3600),
         *(check('analyzer/' + folder, SOAK,
                 'checks.clang_tidy(1, %r)' % (folder + '/'),
@@ -387,7 +388,7 @@ def browser_tests(variant: str, options: Namespace) -> list[Test]:
 def all_tests(options: Namespace) -> list[Test]:
     servers = ('coverage' if options.coverage
                else 'debug' if options.debug else 'release')
-    tests = (c_tests(options) + checks() + trace_tests()
+    tests = (c_tests(options) + checks(options) + trace_tests()
              + simulator_tests(options) + cluster_tests(servers)
              + browser_tests(servers, options))
     for test in tests:
