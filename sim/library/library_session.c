@@ -140,6 +140,7 @@ void library_session_init(struct library_session *s,
     if (has_jobs(s)) {
         draw_job_options(s);
     }
+    s->own_weight = s->asked_weight = holder->weight;
 }
 
 /* --- work ----------------------------------------------------------------- */
@@ -478,13 +479,28 @@ static bool ask_to_leave_state(struct library_session *s)
     return false;
 }
 
+/* A worker sheds its partitions when it leaves for good, and while its answers
+ * arrive too late to keep a right. Returns false if the cluster has that weight
+ * already. */
+static bool ask_to_set_weight(struct library_session *s)
+{
+    const bool sheds = (s->phase == LIBRARY_LEAVES && !s->keeps) ||
+                       s->late_answers_n >= LATE_ANSWERS;
+    const uint32_t weight = sheds ? 0 : s->own_weight;
+    if (weight == s->holder->weight && weight == s->asked_weight) {
+        return false;
+    }
+    json_t *body = body_of(s, "update");
+    relay_route_put(body, "weight", json_integer(weight));
+    s->asked_weight = weight;
+    post(s, LIBRARY_SET_WEIGHT, body);
+    return true;
+}
+
 static void ask_as_worker(struct library_session *s)
 {
     const uint32_t scope = most_urgent(s);
-    if (s->phase == LIBRARY_LEAVES && !s->keeps && s->holder->weight > 0) {
-        json_t *body = body_of(s, "update");
-        relay_route_put(body, "weight", json_integer(0));
-        post(s, LIBRARY_DROP_WEIGHT, body);
+    if (ask_to_set_weight(s)) {
         return;
     }
     /* Yields and saves bring no right, so a long row of them needs renewals. */
@@ -721,8 +737,8 @@ static void take_answer(struct library_session *s, const json_t *answer)
     case LIBRARY_CONTEND:
         take_contenders(s, json_object_get(answer, "sessions"));
         break;
-    case LIBRARY_DROP_WEIGHT:
-        s->holder->weight = 0;
+    case LIBRARY_SET_WEIGHT:
+        s->holder->weight = s->asked_weight;
         take_role(s, answer);
         break;
     case LIBRARY_YIELD:

@@ -38,7 +38,7 @@ enum library_phase {
 enum library_request {
     LIBRARY_RENEW, /* or open, or fetch a state */
     LIBRARY_CONTEND,
-    LIBRARY_DROP_WEIGHT,
+    LIBRARY_SET_WEIGHT,
     LIBRARY_YIELD,
     LIBRARY_LEAVE_STATE, /* of a partition that nobody has asked for */
     LIBRARY_CLOSE_CONTENDERS,
@@ -89,6 +89,10 @@ struct library_session {
     uint64_t give_up_ms; /* of the close under way; 0: none is */
 
     uint32_t late_answers_n; /* since the last prompt answer */
+    /* A worker's weight, as its app has chosen it and as its last `update` has
+     * asked for it. The holder has the one that the cluster has confirmed. */
+    uint32_t own_weight;
+    uint32_t asked_weight;
 
     enum library_request request; /* the last one */
     uint32_t named;               /* its partition; WORKER_SCOPES: none */
