@@ -41,26 +41,34 @@ void oracle_outage_leads(const struct sim_node *n)
     o->unrecorded.us = o->wanted ? o->unrecorded.us : 0;
 }
 
+static void note_commit(struct commits_seen *commits, uint64_t now_us)
+{
+    if (now_us >= commits->last_us + PAUSE_US) {
+        commits->paused_us = now_us;
+    }
+    commits->last_us = now_us;
+}
+
 void oracle_outage_entry(struct sim_world *w, const Pb__Command *c,
                          uint64_t proposed_us)
 {
     struct outages_seen *o = &w->sessions->outages;
+    note_commit(&o->all, w->now_us);
     /* A leader that commits only its first entry has served nobody, and must
      * not hide an outage (node_outage.c). */
     if (c != NULL && c->op_case == PB__COMMAND__OP_TERM_START) {
         return;
     }
-    if (w->now_us >= o->committed_us + PAUSE_US) {
-        o->paused_us = w->now_us;
-    }
-    o->committed_us = w->now_us;
+    note_commit(&o->work, w->now_us);
     if (c == NULL || c->op_case != PB__COMMAND__OP_RECORD_ACTION ||
         c->record_action->outage_from_ms == 0) {
         return;
     }
     w->coverage.outages_recorded++;
     o->unrecorded.us = 0;
-    if (o->paused_us <= o->recorded_us && clocks_agree(w)) {
+    w->coverage.excused_outage_first_entries +=
+        o->all.paused_us <= o->recorded_us && clocks_agree(w);
+    if (o->work.paused_us <= o->recorded_us && clocks_agree(w)) {
         sim_world_fail(w, SIM_UNSAFE, "S67",
                        "the log says \"%s\", but commits haven't paused since "
                        "the last such record",

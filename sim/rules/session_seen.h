@@ -129,12 +129,17 @@ struct watch_scopes {
 struct model;
 struct model_oracle;
 
+struct commits_seen {
+    uint64_t last_us;   /* the last commit */
+    uint64_t paused_us; /* the end of the last pause between commits */
+};
+
 struct outages_seen {
-    uint64_t led_us;       /* the last turn of a Raft leader */
-    bool wanted;           /* by its state then, an outage needs a record */
-    uint64_t committed_us; /* the last commit */
-    uint64_t paused_us;    /* the end of the last pause between commits */
-    uint64_t recorded_us;  /* when the last record was proposed */
+    uint64_t led_us; /* the last turn of a Raft leader */
+    bool wanted;     /* by its state then, an outage needs a record */
+    struct commits_seen all;
+    struct commits_seen work; /* without the first entries of new leaders */
+    uint64_t recorded_us;     /* when the last record was proposed */
     struct sim_gap unrecorded;
 };
 
