@@ -105,6 +105,8 @@
 #define COMMAND_VERSION_RELAY_RAN 12
 /* A write may name the only source that it contends with. */
 #define COMMAND_VERSION_RIVAL 12
+/* WriteOrder.sole_source. */
+#define COMMAND_VERSION_SOLE_SOURCE 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -123,6 +123,20 @@ static bool waited_at(const struct apply *a, const Pb__WriteOrder *order,
     return order->since >= revision && order->since < a->index;
 }
 
+/* True if the record's sequence is its writer's own number. */
+static bool is_numbered(const struct dedup_record *dedup)
+{
+    return dedup->source == 0 || dedup->sole;
+}
+
+static uint64_t sole_source_of(const struct apply *a,
+                               const Pb__WriteOrder *order)
+{
+    return a->version >= COMMAND_VERSION_SOLE_SOURCE && order->source == 0
+               ? order->sole_source
+               : 0;
+}
+
 static bool admit_numbered(struct apply *a, const Pb__WriteOrder *order,
                            const struct dedup_record *dedup)
 {
@@ -157,11 +171,14 @@ static bool admit_beside(struct apply *a, const Pb__WriteOrder *order,
 static bool admit_after(struct apply *a, const Pb__WriteOrder *order,
                         const struct shared_record *last)
 {
+    if (order->source == 0 && is_numbered(&last->dedup)) {
+        const bool shut_out =
+            last->dedup.sole && last->dedup.source != sole_source_of(a, order);
+        return admit_numbered(a, order, &last->dedup) &&
+               (!shut_out || admit_beside(a, order, last));
+    }
     if (order->source != last->dedup.source) {
         return admit_beside(a, order, last);
-    }
-    if (order->source == 0) {
-        return admit_numbered(a, order, &last->dedup);
     }
     return order->sequence > last->dedup.sequence || refuse_late(a);
 }
@@ -289,7 +306,7 @@ bool order_is_repeat(const struct apply *a, struct ordered_write w)
     const struct shared_record *last = valid_dedup(
         a->r, find(a->r, DEDUP_WRITER, name_of(head, w.order->writer), w.rest),
         forgotten);
-    return last != NULL && last->dedup.source == 0 && last->dedup.applied &&
+    return last != NULL && is_numbered(&last->dedup) && last->dedup.applied &&
            last->dedup.sequence == w.order->sequence;
 }
 
@@ -324,13 +341,16 @@ void order_note(struct apply *a, const struct ordered_write *w)
                                         .applied = true});
     }
     if (w->writer_name != 0) {
+        const uint64_t sole = sole_source_of(a, w->order);
         leave(a, &(struct dedup_record){.kind = DEDUP_WRITER,
                                         .name = w->writer_name,
                                         .rest = w->rest,
-                                        .source = w->order->source,
+                                        .source =
+                                            sole != 0 ? sole : w->order->source,
                                         .sequence = w->order->sequence,
                                         .result = reply->id,
-                                        .applied = applied});
+                                        .applied = applied,
+                                        .sole = sole != 0});
     }
 }
 

@@ -123,6 +123,7 @@ struct dedup_record {
     uint64_t result; /* Reply.id of the write */
     uint8_t kind;
     bool applied;
+    bool sole; /* `source` is a WriteOrder.sole_source */
 };
 
 /* Never assign it, its group data or its item as a whole: their padding holds

@@ -103,6 +103,7 @@ static const ProtobufCMessage *dedup_row(const struct shared_record *record,
     row->sequence = record->dedup.sequence;
     row->result = record->dedup.result;
     row->applied = record->dedup.applied;
+    row->sole = record->dedup.sole;
     return &row->base;
 }
 
@@ -211,7 +212,8 @@ static pool_index load_dedup(struct registry *r, const Pb__MarkRow *row)
                                        .source = row->source,
                                        .sequence = row->sequence,
                                        .result = row->result,
-                                       .applied = row->applied != 0};
+                                       .applied = row->applied != 0,
+                                       .sole = row->sole != 0};
     return dedup_find(r, &dedup) != 0 ? 0 : dedup_add(r, row->revision, &dedup);
 }
 

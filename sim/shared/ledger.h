@@ -107,6 +107,7 @@ struct ledger_dedup {
     bool reused;          /* the id had a dedup record for other data */
     uint64_t revision;
     uint64_t source;
+    uint64_t sole_source;
     uint64_t sequence;
     uint64_t result;
     bool applied;

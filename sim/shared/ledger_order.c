@@ -126,12 +126,20 @@ static const struct ledger_dedup *same_write(const struct ledger *l,
     return valid(l, like);
 }
 
+static uint64_t sole_source(const struct ledger_write *w)
+{
+    return w->version >= COMMAND_VERSION_SOLE_SOURCE && w->order->source == 0
+               ? w->order->sole_source
+               : 0;
+}
+
 static struct ledger_dedup writer_dedup(const struct ledger_write *w)
 {
     return (struct ledger_dedup){.kind = LEDGER_WRITER,
                                  .group = w->group,
                                  .number = w->order->writer,
                                  .source = w->order->source,
+                                 .sole_source = sole_source(w),
                                  .sequence = w->order->sequence};
 }
 
@@ -146,15 +154,27 @@ static bool names_rival(const struct ledger_write *w)
     return w->version >= COMMAND_VERSION_RIVAL && w->order->rival != 0;
 }
 
+static uint64_t source_of(const struct ledger_dedup *last)
+{
+    return last->source != 0 ? last->source : last->sole_source;
+}
+
+static bool is_other_source(const struct ledger_write *w,
+                            const struct ledger_dedup *last)
+{
+    return last->source != w->order->source ||
+           (last->sole_source != 0 && last->sole_source != sole_source(w));
+}
+
 static bool is_late(const struct ledger *l, const struct ledger_write *w,
                     const struct ledger_dedup *last)
 {
     const Pb__WriteOrder *order = w->order;
-    if (last != NULL && last->source == order->source) {
+    if (last != NULL && !is_other_source(w, last)) {
         return order->source != 0 && order->sequence <= last->sequence;
     }
     if (last != NULL && l->time_ms < order->contend_until_ms &&
-        (!names_rival(w) || order->rival == last->source)) {
+        (!names_rival(w) || order->rival == source_of(last))) {
         return false;
     }
     const uint64_t needed =
@@ -190,16 +210,6 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
         return (struct ledger_outcome){.rule = NULL};
     }
     const struct ledger_dedup *last = valid(l, writer_dedup(w));
-    if (is_late(l, w, last)) {
-        l->coverage->shared_late++;
-        refusal.reason = REASON_WRITE_LATE;
-        refusal.detail = (int64_t)l->time_ms;
-        if (names_rival(w) && last != NULL &&
-            last->source != w->order->source) {
-            refusal.id = last->source;
-        }
-        return refusal;
-    }
     const bool numbered =
         last != NULL && last->source == 0 && w->order->source == 0;
     if (numbered && w->order->sequence < last->sequence) {
@@ -210,6 +220,15 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
     }
     if (numbered && w->order->sequence == last->sequence && last->applied) {
         return repeat_of(l, last);
+    }
+    if (is_late(l, w, last)) {
+        l->coverage->shared_late++;
+        refusal.reason = REASON_WRITE_LATE;
+        refusal.detail = (int64_t)l->time_ms;
+        if (names_rival(w) && last != NULL && is_other_source(w, last)) {
+            refusal.id = source_of(last);
+        }
+        return refusal;
     }
     return (struct ledger_outcome){.rule = NULL};
 }

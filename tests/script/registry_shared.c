@@ -48,6 +48,7 @@ static Pb__WriteOrder *order_of(const struct datadriven_command *text)
     m.source = num(text, "source");
     m.contend_until_ms = num(text, "contend");
     m.rival = num(text, "rival");
+    m.sole_source = num(text, "sole");
     m.pipeline = num(text, "pipeline");
     m.position = num(text, "position");
     m.previous = num(text, "previous");

@@ -6,7 +6,7 @@
  *   post lease=1 group=ns/g value=TEXT|bytes=N [id=N] [fingerprint=N]
  *       [sender=DEVICE]
  *   both take an order: by=N [number=N] [since=N] [source=N] [contend=N]
- *       [rival=N]
+ *       [rival=N] [sole=N]
  *   forget lease=1 group=ns/g
  *   expire-shared group=ns/g [key=K]
  *   get group=ns/g [since=N] [cursor=N] [key=K] [prefix=1] [versions=1]

@@ -23,7 +23,7 @@
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
 {
     c->order.since = hello->n_sends == 0 ? group_revision(c->group->cached) : 0;
-    c->order.former_may_post = hello->kept != NULL && hello->kept->stream != 0;
+    c->order.has_former = hello->kept != NULL && hello->kept->stream != 0;
 }
 
 void hub_order_ping(struct browser_conn *c)
@@ -88,16 +88,35 @@ bool hub_order_take_refusal(struct browser_conn *c)
     return unread;
 }
 
-/* A rate limit refuses a message before the log, so it leaves no dedup record,
- * and an attempt through the former connection may still succeed. If the client
- * went on without that message, receivers could get it after the early copies
- * of later messages. They can detect that only if the messages are numbered. */
-bool hub_order_refusal_is_premature(const struct browser_conn *c,
-                                    uint64_t writer,
-                                    const struct baton_reply *r)
+static bool is_secured(const struct conn_order *o, uint64_t writer)
 {
-    return reason_is_throttle(r->reason) && writer == 0 && c != NULL &&
-           c->order.former_may_post;
+    for (size_t i = 0; i < min_u64(o->secured_n, SECURED_WRITERS_MAX); i++) {
+        if (o->secured[i] == writer) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hub_order_posted(struct browser_conn *c, struct queue_order *o,
+                      uint64_t writer, const struct baton_reply *r)
+{
+    if (c == NULL || !c->order.has_former || is_secured(&c->order, writer)) {
+        return false;
+    }
+    struct conn_order *conn = &c->order;
+    if (reason_is_throttle(r->reason)) {
+        /* A sole source can cost the client's next connection a round trip, so
+         * a connection becomes one only when it meets a quota. */
+        conn->is_sole = o->is_sole = true;
+        return true;
+    }
+    /* A repeat, with detail 1, leaves no dedup record of this connection. */
+    if (r->status == BATON_OK && r->detail == 0 &&
+        (writer == 0 || o->is_sole)) {
+        conn->secured[conn->secured_n++ % SECURED_WRITERS_MAX] = writer;
+    }
+    return false;
 }
 
 struct queue_order hub_order_begin(const struct hub *h,
@@ -108,7 +127,8 @@ struct queue_order hub_order_begin(const struct hub *h,
      * that number their own writes. */
     return (struct queue_order){.source = max_u64(h->o.seed + c->serial, 1),
                                 .since = c->order.since,
-                                .awaits_echo = c->order.paused};
+                                .awaits_echo = c->order.paused,
+                                .is_sole = c->order.is_sole};
 }
 
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
@@ -129,6 +149,7 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
     if (client.writer != 0 && client.sequence != 0) {
         order->writer = client.writer;
         order->sequence = client.sequence;
+        order->sole_source = o->is_sole && client.is_message ? o->source : 0;
         return order;
     }
     /* The page gives no numbers, so the relay numbers the write. The device

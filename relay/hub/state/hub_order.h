@@ -25,6 +25,14 @@
  * last refusal. The echo after that refusal proves that the client used both at
  * once. It proves nothing about a connection that the client has opened since.
  *
+ * A client that numbers its writes needs none of this, since the cluster
+ * refuses a lower number than the last. But a write quota refuses a message
+ * before the log, so the cluster never learns that number, and a former
+ * connection could still store the refused message. A client that has
+ * reconnected therefore gets such a refusal only after one of its messages has
+ * made the former connections late. For a numbered message,
+ * WriteOrder.sole_source has that effect.
+ *
  * A connection's writes may also overtake each other, because libbaton retries
  * each call alone. So writes that are in flight together form a *pipeline*, in
  * which each names the previous one. The cluster answers OUT_OF_ORDER unless
@@ -39,6 +47,9 @@
 
 struct browser_conn;
 struct hub_group;
+
+/* A further writer replaces the oldest, whose next refusal is retried again. */
+#define SECURED_WRITERS_MAX 4
 
 /* A connection's proof that its client still uses it. */
 struct conn_order {
@@ -55,10 +66,14 @@ struct conn_order {
     /* A write queue that is created before the echo of `ping` must wait for it.
      */
     bool paused;
-    /* The client has reconnected, and the cluster has kept no message of this
-     * connection yet. So an unnumbered message that the former connection left
-     * behind isn't late yet, and may still be kept. */
-    bool former_may_post;
+    /* The client has had another connection, which may still hold messages. */
+    bool has_former;
+    /* Numbered messages name this connection as their sole source. */
+    bool is_sole;
+    /* A ring of the writers whose messages on former connections are late.
+     * Writer 0 stands for all unnumbered messages. */
+    uint64_t secured[SECURED_WRITERS_MAX];
+    uint64_t secured_n;
 };
 
 /* The write queue's own copy of that proof, since a write queue may outlive its
@@ -69,6 +84,7 @@ struct queue_order {
     struct order_lateness lateness; /* how often the first job was late */
     uint64_t rival;   /* the source that made it late last, or else its own */
     bool awaits_echo; /* no call starts until hub_writes_resume() */
+    bool is_sole;     /* as in struct conn_order */
     /* The messages that have started in the period up to burst_until_ms. */
     uint32_t burst_bytes;
     uint64_t burst_until_ms;
@@ -120,12 +136,12 @@ void hub_order_refused(struct browser_conn *c);
 /* True if the client may not have read such a refusal yet. Reports each refusal
  * once, so the caller must hold back all later messages. */
 MUST_USE bool hub_order_take_refusal(struct browser_conn *c);
-/* True if the relay must retry a message that the cluster has refused, instead
- * of passing the refusal on. `writer` is 0 unless the client numbers its
- * messages. `c` is NULL if the connection has ended. */
-bool hub_order_refusal_is_premature(const struct browser_conn *c,
-                                    uint64_t writer,
-                                    const struct baton_reply *r);
+/* Takes the cluster's answer to a message. Returns true if it is a refusal that
+ * may not be final yet; the caller then retries the message instead of passing
+ * the refusal on. `writer` is 0 unless the client numbers its messages. `c` is
+ * NULL if the connection has ended. */
+MUST_USE bool hub_order_posted(struct browser_conn *c, struct queue_order *o,
+                               uint64_t writer, const struct baton_reply *r);
 
 /* Returns the state for a new write queue of the connection. */
 struct queue_order hub_order_begin(const struct hub *h,

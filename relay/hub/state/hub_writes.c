@@ -689,8 +689,6 @@ static void message_kept(struct hub *h, struct write_queue *w,
     if (w->conn != NULL) {
         w->conn->device->confirmed_revision =
             max_u64(w->conn->device->confirmed_revision, r->id);
-        /* A repeat leaves no dedup record of this connection. */
-        w->conn->order.former_may_post &= r->detail != 0;
     }
     hub_report_step(h, "kept", m->delivery, r->id);
     /* The detail is 1 for a repeat, which must not wake absent devices
@@ -715,7 +713,7 @@ static bool message_done(struct hub *h, struct write_queue *w,
                          const struct baton_reply *r)
 {
     if (status_is_temporary(r->status) ||
-        hub_order_refusal_is_premature(w->conn, w->first->writer, r)) {
+        hub_order_posted(w->conn, &w->order, w->first->writer, r)) {
         return !retry_message(h, w);
     }
     if (r->status == BATON_OK) {

@@ -311,12 +311,38 @@ static void an_unnumbered_repeat_waits_for_the_write_quota(void **state)
 
     hub_disconnect(k->hub, 2, k->now_ms);
     const hub_conn phone = phone_returns(k, k->revision);
-    s.id = s.writer = s.sequence = 2;
-    assert_true(quota_refuses(k, phone, s));
-    s.writer = s.sequence = 0;
     s.id = 3;
     assert_false(quota_refuses(k, phone, s));
     s.id = 4;
+    assert_true(quota_refuses(k, phone, s));
+}
+
+/* The cluster orders numbered messages only by their numbers, until one of them
+ * names a sole source. */
+static void a_numbered_repeat_waits_for_the_write_quota(void **state)
+{
+    struct kit *k = *state;
+    Pb__TabSend s = PB__TAB_SEND__INIT;
+    s.writer = 7;
+    s.id = s.sequence = 1;
+    assert_true(quota_refuses(k, 2, s));
+
+    hub_disconnect(k->hub, 2, k->now_ms);
+    const hub_conn phone = phone_returns(k, k->revision);
+    s.id = s.sequence = 2;
+    send_as(k, phone, s);
+    assert_int_equal(k->shelf->n, 1);
+    assert_int_equal(k->shelf->sole_source, 0);
+
+    for (s.writer = 7; s.writer <= 8; s.writer++) {
+        s.id = ++s.sequence;
+        assert_false(quota_refuses(k, phone, s));
+        assert_int_not_equal(k->shelf->sole_source, 0);
+        s.id = ++s.sequence;
+        assert_true(quota_refuses(k, phone, s));
+    }
+    s.writer = 7;
+    s.id = ++s.sequence;
     assert_true(quota_refuses(k, phone, s));
 }
 
@@ -859,6 +885,7 @@ int main(void)
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
         TEST(an_unnumbered_repeat_waits_for_the_write_quota),
+        TEST(a_numbered_repeat_waits_for_the_write_quota),
         TEST(later_messages_wait_until_a_refusal_is_read),
         TEST(deferred_messages_survive_a_failed_watch),
         TEST(a_message_doesnt_pass_a_deferred_one),

@@ -50,6 +50,9 @@ static void write_item(struct kit *k, const ProtobufCMessage *op,
     const Pb__PutKey *put = (const Pb__PutKey *)op;
     const Pb__PostMessage *post = (const Pb__PostMessage *)op;
     const uint64_t id = is_put ? put->write_id : post->write_id;
+    if (!is_put) {
+        k->shelf->sole_source = post->order->sole_source;
+    }
     for (uint32_t i = 0; id != 0 && i < k->shelf->n; i++) {
         if (k->shelf->items[i].id == id) {
             r->id = k->shelf->items[i].revision;

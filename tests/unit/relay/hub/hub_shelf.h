@@ -20,6 +20,7 @@ struct shelf {
     uint64_t dropped;          /* messages up to this revision are gone */
     enum baton_status refusal; /* for all calls; BATON_OK: none */
     uint32_t reason;           /* of that refusal */
+    uint64_t sole_source;      /* of the last message that wasn't refused */
 };
 
 /* Like say_open(), with a shelf and quiet output. Connects a laptop (1) and a
