@@ -500,6 +500,7 @@ static bool settle(struct sim_world *w, struct drawn *d,
     if (w->faults_last && !await_progress(w)) {
         return false;
     }
+    w->leaseless_us = lasting_defeats_leases(w) ? w->now_us : 0;
     w->faults_last = false;
     remove_who_forgot(w);
     heal_all(w);

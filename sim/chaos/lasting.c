@@ -228,3 +228,22 @@ uint64_t lasting_detours_us(const struct sim_world *w)
     return (max_u64(w->options.relays_n, 2) - 2) * FURTHER_RELAY_US +
            PAGE_WAITING_MAX * lasting_slowest_trip_us(w);
 }
+
+bool lasting_defeats_leases(struct sim_world *w)
+{
+    const struct sim_node *leader = sim_world_leader(w);
+    if (!w->faults_last || leader == NULL ||
+        (w->healed & SIM_SET(leader->id)) != 0 ||
+        w->options.ttl_ms >= 3 * w->options.election_ms) {
+        return false;
+    }
+    /* A command that a follower passes on needs two round trips. */
+    bool all_slow = true;
+    for (raft_id id = 1; id <= w->nodes_n; id++) {
+        const uint64_t trip_us = sim_net_extra_us(w->net, leader->id, id) +
+                                 sim_net_extra_us(w->net, id, leader->id);
+        all_slow &= (w->healed & SIM_SET(id)) == 0 ||
+                    2 * trip_us >= w->options.ttl_ms * SIM_MS;
+    }
+    return all_slow;
+}

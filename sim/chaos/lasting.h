@@ -23,5 +23,8 @@ uint64_t lasting_detours_us(const struct sim_world *w);
 /* A link that is too slow for sessions can still work for a watch, which leaves
  * only a silent relay. Returns the time that such a link adds for watches. */
 uint64_t lasting_watch_detour_us(const struct sim_world *w);
+/* True if the Raft leader is so slow that a lease expires before the next
+ * command arrives, and the TTL is shorter than the manual advises. */
+bool lasting_defeats_leases(struct sim_world *w);
 
 #endif

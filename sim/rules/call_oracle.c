@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/logic/logic_call.h"
+#include "sim/chaos/lasting.h"
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
 #include "sim/rules/session_seen.h"
@@ -129,6 +130,14 @@ void oracle_calls(struct sim_client *c)
     }
 }
 
+/* To get a session, a client needs a lease that lasts until its request reaches
+ * the Raft leader. */
+static bool lacked_lease(struct sim_world *w, const struct sim_op *op)
+{
+    return (op->kind == SIM_OP_OPEN || op->kind == SIM_OP_ATTACH) &&
+           (op->invoked_us < w->leaseless_us || lasting_defeats_leases(w));
+}
+
 /* With a working majority, every client gets answers, even if others nodes
  * fail. Its first node may hang or be cut off, but that can't cost it two calls
  * in a row. A leader with a lasting fault may cost it two more. */
@@ -153,7 +162,14 @@ static void check_served(struct sim_client *c, const struct sim_op *op)
     }
     if (c->in_vain_us <= max_u64(since_us, c->answered_us)) {
         c->in_vain_us = w->now_us;
-    } else if (op->invoked_us >= c->in_vain_us + detour_us) {
+        return;
+    }
+    if (op->invoked_us < c->in_vain_us + detour_us) {
+        return;
+    }
+    if (lacked_lease(w, op)) {
+        w->coverage.excused_ttl_too_short++;
+    } else {
         sim_world_fail(
             w, SIM_NOT_LIVE, "L4",
             "a majority works and answers others, but client %u's %s is its "

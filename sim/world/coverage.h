@@ -263,6 +263,7 @@
     X(excused_message_before_tab)                                              \
     X(excused_append_split)                                                    \
     X(excused_stalled_disk)                                                    \
+    X(excused_ttl_too_short)                                                   \
     X(excused_outage_first_entries)                                            \
     X(excused_claim_ended_lease)                                               \
     X(progress_saves)                                                          \

@@ -99,6 +99,8 @@ struct sim_world {
     bool faults_last;   /* a healing leaves some broken: sim_stays_broken() */
     /* since when the healed nodes must answer; 0: not yet */
     uint64_t served_us;
+    /* when the last healing ended lasting_defeats_leases(); 0: it didn't */
+    uint64_t leaseless_us;
     struct telling *telling;   /* scenario.h; NULL: everything is drawn */
     struct sim_record *record; /* action.h; NULL: not recorded */
     struct sim_trace *trace;   /* NULL: not traced */
