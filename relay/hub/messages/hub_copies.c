@@ -151,12 +151,19 @@ static uint64_t complete_up_to(const struct browser_conn *c)
     return max_u64(cursor->revision, group_revision(g->cached));
 }
 
-/* True if the connection's cursor is beyond all revisions that are known here.
- * Only another relay can have given it that cursor. */
+/* Returns the highest revision that the client may have read. It may come from
+ * a recovered cluster of which this relay hasn't heard yet. */
+static uint64_t client_read_to(const struct browser_conn *c)
+{
+    return max_u64(c->kept.at.revision, c->kept.foreign_revision);
+}
+
+/* True if the client has read beyond all revisions that are known here. Only
+ * another relay can have given it that cursor. */
 static bool is_ahead_of_relay(const struct browser_conn *c)
 {
     const struct hub_group *g = c->group;
-    return c->kept.at.revision >
+    return client_read_to(c) >
            max_u64(g->kept_read_to, group_revision(g->cached));
 }
 
@@ -255,7 +262,7 @@ static uint64_t newest_unread(const struct browser_conn *c)
     const struct hub_group *g = c->group;
     const uint64_t cursor = c->kept.at.revision;
     if (is_ahead_of_relay(c)) {
-        return cursor;
+        return client_read_to(c);
     }
     return min_u64(cursor, g->kept_read_to < cursor ? g->newest_kept
                                                     : g->senders.skipped_to);

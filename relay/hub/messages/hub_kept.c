@@ -88,6 +88,7 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
     if (!k->started || gap) {
         const bool is_new = k->client_has_cursor && k->at.stream == 0;
         k->returned_at = is_new ? 0 : group_revision(c->group->cached);
+        k->foreign_revision = gap && !k->started ? k->at.revision : 0;
     }
     k->at = (struct catchup_cursor){
         .stream = h->cluster,

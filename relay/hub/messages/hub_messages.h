@@ -63,6 +63,9 @@ struct kept_cursor {
     /* The group's revision at the start, if the client may have had an earlier
      * connection; else 0. */
     uint64_t returned_at;
+    /* The revision in the hello's cursor, if that was of another cluster; else
+     * 0. A recovered cluster has higher revisions than the one it replaces. */
+    uint64_t foreign_revision;
     /* hub_kept_start() has run, after the connection's first View. Until then,
      * `at` has the unchecked cursor from the hello. */
     bool started;

@@ -43,18 +43,23 @@ static void send_to(struct kit *k, uint64_t id, const char *device)
     send_as(k, 1, s);
 }
 
-static hub_conn phone_returns(struct kit *k, uint64_t revision)
+static hub_conn phone_returns_with(struct kit *k, Pb__Cursor cursor)
 {
     static const struct kit_hello phone = {"alice", "phone", "app",
                                            PHONE_SESSION};
-    Pb__Cursor cursor = PB__CURSOR__INIT;
-    cursor.stream = k->cluster;
-    cursor.revision = revision;
     k->kept = &cursor;
     const hub_conn c = kit_hello(k, &phone);
     k->kept = NULL;
     kit_wait(k, 20);
     return c;
+}
+
+static hub_conn phone_returns(struct kit *k, uint64_t revision)
+{
+    Pb__Cursor cursor = PB__CURSOR__INIT;
+    cursor.stream = k->cluster;
+    cursor.revision = revision;
+    return phone_returns_with(k, cursor);
 }
 
 static void only_the_cluster_confirms_a_message(void **state)
@@ -732,6 +737,29 @@ static void a_copy_follows_no_message_from_another_relay(void **state)
     }
 }
 
+/* The cluster was recovered, but this relay hasn't noticed. The phone may have
+ * read the sender's later messages from the new cluster. */
+static void a_copy_follows_no_message_from_a_newer_cluster(void **state)
+{
+    struct kit *k = *state;
+    (void)kit_open_elsewhere(k, "alice", "tablet", "app");
+    kit_wait(k, 100);
+    hub_disconnect(k->hub, 2, k->now_ms);
+    k->away = true;
+    for (uint64_t newer = 0; newer <= 1; newer++) {
+        Pb__Cursor cursor = PB__CURSOR__INIT;
+        cursor.stream = k->cluster + 1;
+        cursor.revision = newer ? k->revision + 1000 : 1;
+        const hub_conn phone = phone_returns_with(k, cursor);
+        say_forget(k);
+        mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
+                  k->revision);
+        const char *said = ((struct say *)k->arg)->text;
+        assert_int_equal(strstr(said, "early") != NULL, newer == 0);
+        hub_disconnect(k->hub, phone, k->now_ms);
+    }
+}
+
 /* Mail from before the phone's return arrives only now. The cluster may have
  * refused that message, and the phone may have taken the next one elsewhere. */
 static void a_copy_from_before_the_connection_is_withheld(void **state)
@@ -903,6 +931,7 @@ int main(void)
         TEST(a_possible_repeat_of_an_unread_message_is_withheld),
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
+        TEST(a_copy_follows_no_message_from_a_newer_cluster),
         TEST(copies_from_two_relays_stay_in_order),
         TEST(a_new_tab_doesnt_reorder_the_copies),
         TEST(a_copy_from_before_the_connection_is_withheld),
