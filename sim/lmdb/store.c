@@ -446,7 +446,9 @@ uint32_t sim_store_begin(struct store *s)
         }
     }
     if (takes_its_time(l)) {
-        l->next = NULL;
+        /* The journal's thread doesn't wait for a slow writer. */
+        struct pilot *syncer = &l->threads[SYNCER];
+        l->next = syncer->state == PILOT_WRITES ? syncer : NULL;
     }
     return l->next == NULL ? 0 : 1;
 }
