@@ -111,6 +111,14 @@ static void draw_core(struct sim_random *r, struct sim_options *o)
     }
 }
 
+/* Returns how many appends must be in flight to replicate the load, if tiny
+ * buffers limit their size (sim/world/overload.c). */
+static uint64_t appends_for_load(const struct sim_options *o)
+{
+    const uint64_t trip_us = 2 * o->delay_max_us + o->disk_max_us;
+    return 1 + o->rate * trip_us / SIM_S / (o->buffers_n / 4);
+}
+
 /* Behind relays, a cheap cluster leaves the CPU time to the subject. */
 static void draw_backdrop(struct sim_random *r, struct sim_options *o)
 {
@@ -152,6 +160,11 @@ void subject_draw(uint64_t seed, struct sim_options *out)
     if (out->buffers_n > 0 &&
         (out->delay_max_us > 10 * SIM_MS || out->lasting)) {
         out->inflight_max = (uint32_t)max_u64(out->inflight_max, 128);
+    }
+    /* Under a heavy load, that holds for a fast link, too. */
+    if (out->buffers_n > 0 && !out->safety_only) {
+        out->inflight_max =
+            (uint32_t)max_u64(out->inflight_max, appends_for_load(out));
     }
     /* A lasting fault leaves a node thousands of entries behind. In appends of
      * one entry, even a flawless catch-up would exceed the frames of L10. */
