@@ -481,6 +481,9 @@ static pool_index decisive(const struct apply *a, struct scope_ref group,
     const struct registry *r = a->r;
     const pool_index holder = scope_at(r, group)->holder;
     const pool_index backup = scope_at(r, group)->backup;
+    if (x == y) {
+        return x; /* several of its sessions have changed one device */
+    }
     if (x == backup || y == backup) {
         return backup;
     }
