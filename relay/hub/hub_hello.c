@@ -315,7 +315,7 @@ static void enter_group(struct hub *h, struct browser_conn *c,
     set_token(h, c, token);
     set_device_key(h, c, token);
     hub_rtt_hello(h, c);
-    hub_order_hello(c, hello);
+    hub_order_hello(h, c, hello);
     hub_activity_hello(h, c, hello);
 
     send_welcome(h, c, NO_ANSWER);

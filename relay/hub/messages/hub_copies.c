@@ -28,6 +28,10 @@
 #define KEPT_IDS_MAX 128
 #define WRITERS_MAX  32
 #define MARKS_MAX    32
+/* How long a new connection's attach may take while the cluster works. It is
+ * below COPIES_AGAIN_MS (hub_writes.c), so a copy's second offer comes later.
+ */
+#define ATTACH_MS 1000
 
 /* A ring with the ids of the newest copies that a connection has taken, or of a
  * group's newest kept messages or their writers. Its size is a power of two. */
@@ -151,19 +155,12 @@ static uint64_t complete_up_to(const struct browser_conn *c)
     return max_u64(cursor->revision, group_revision(g->cached));
 }
 
-/* Returns the highest revision that the client may have read. It may come from
- * a recovered cluster of which this relay hasn't heard yet. */
-static uint64_t client_read_to(const struct browser_conn *c)
-{
-    return max_u64(c->kept.at.revision, c->kept.foreign_revision);
-}
-
-/* True if the client has read beyond all revisions that are known here. Only
- * another relay can have given it that cursor. */
+/* True if the connection's cursor is beyond all revisions that are known here.
+ * Only another relay can have given it that cursor. */
 static bool is_ahead_of_relay(const struct browser_conn *c)
 {
     const struct hub_group *g = c->group;
-    return client_read_to(c) >
+    return c->kept.at.revision >
            max_u64(g->kept_read_to, group_revision(g->cached));
 }
 
@@ -262,7 +259,7 @@ static uint64_t newest_unread(const struct browser_conn *c)
     const struct hub_group *g = c->group;
     const uint64_t cursor = c->kept.at.revision;
     if (is_ahead_of_relay(c)) {
-        return client_read_to(c);
+        return cursor;
     }
     return min_u64(cursor, g->kept_read_to < cursor ? g->newest_kept
                                                     : g->senders.skipped_to);
@@ -283,16 +280,48 @@ static bool may_follow_unread(const struct browser_conn *c,
            (copy->after < unread && may_be_repeat(c->group, copy));
 }
 
-/* True if the copy's mail may be older than the connection. The cluster may
- * have refused the copied message since, and the client's earlier connection
- * may have taken a copy of the sender's next one. A message that still waits is
- * offered again, with a newer `later_from`. */
-static bool may_predate(const struct browser_conn *c, const Pb__MailCopy *copy)
+struct copy_origin {
+    bool is_mailed;     /* by another relay, so it may have been delayed */
+    uint64_t waited_ms; /* as in hub_copies_send(), unless it is mailed */
+    /* Later messages of the sender may have arrived here already. */
+    bool maybe_overtaken;
+};
+
+/* Returns a revision that the cluster hadn't passed when the client returned.
+ * Only a tab's attach proves that, since the relay's own revision may be old.
+ * If none succeeds, the cluster is probably away, and its revision stands
+ * still. */
+static uint64_t return_revision(const struct hub *h,
+                                const struct browser_conn *c)
 {
-    const uint64_t returned_at = c->kept.started
-                                     ? c->kept.returned_at
-                                     : group_revision(c->group->cached);
-    return copy->later_from != 0 && returned_at >= copy->later_from;
+    uint64_t attached = UINT64_MAX;
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        if (t->attachment.since != 0) {
+            attached = min_u64(attached, t->attachment.since);
+        }
+    }
+    const uint64_t known = c->kept.started ? c->kept.returned_at
+                                           : group_revision(c->group->cached);
+    const bool in_outage =
+        attached == UINT64_MAX && h->now_ms >= c->order.began_ms + ATTACH_MS;
+    return in_outage ? known : max_u64(known, attached);
+}
+
+/* True if the sender may have given up on the copied message before the
+ * connection began. The client's earlier connection may then have taken a copy
+ * of the sender's next message. A message that still waits is offered again,
+ * with a newer proof of that. Relays share no clock, so mail has its proof as a
+ * revision. */
+static bool may_predate(const struct hub *h, const struct browser_conn *c,
+                        const Pb__MailCopy *copy, struct copy_origin origin)
+{
+    if (c->kept.started && c->kept.returned_at == 0) {
+        return false; /* the client's first connection */
+    }
+    if (!origin.is_mailed) {
+        return origin.waited_ms < c->order.began_ms;
+    }
+    return copy->later_from != 0 && return_revision(h, c) >= copy->later_from;
 }
 
 /* A sender without sequence numbers is ordered only by its attachments. */
@@ -365,14 +394,9 @@ static bool advance_mark(struct browser_conn *c, struct copy_mark mark,
     return true;
 }
 
-struct copy_origin {
-    bool is_mailed; /* by another relay, so it may have been delayed */
-    /* Later messages of the sender may have arrived here already. */
-    bool maybe_overtaken;
-};
-
-/* Offers a copy to the group's connections at this relay. */
-static void offer_here(struct hub *h, const struct hub_group *g,
+/* Offers a copy to the group's connections at this relay. Returns true if one
+ * of them may be newer than the copy. */
+static bool offer_here(struct hub *h, const struct hub_group *g,
                        const Pb__MailCopy *copy, struct copy_origin origin)
 {
     const Pb__KeptMessage *m = copy->message;
@@ -386,15 +410,17 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     /* Older relays leave m->since out. */
     const struct copy_mark mark = mark_of(&d, max_u64(m->since, copy->since));
     const bool is_kept = ring_has(g->senders.kept, message_hash(&d));
+    bool any_newer = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         const bool checks = client_checks_order(c, &d);
+        const bool is_newer = !checks && may_predate(h, c, copy, origin);
+        any_newer |= is_newer;
         /* The cursor has passed the message, so it only links the chain. */
         const bool passed =
             !checks && is_kept && complete_up_to(c) >= g->senders.newest;
-        const bool keeps_order =
-            checks || passed ||
-            !(origin.maybe_overtaken || is_kept || may_follow_unread(c, copy) ||
-              (origin.is_mailed && may_predate(c, copy)));
+        const bool keeps_order = checks || passed ||
+                                 !(origin.maybe_overtaken || is_kept ||
+                                   may_follow_unread(c, copy) || is_newer);
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
@@ -407,6 +433,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
         }
     }
     hub_fanout_fini(&fanout);
+    return any_newer;
 }
 
 /* --- copies that later messages may overtake ------------------------------ */
@@ -463,20 +490,23 @@ static bool may_be_overtaken(const struct recent_senders *senders,
            newest_of_sender(senders, copy) >= copy->later_from;
 }
 
-void hub_copies_send(struct hub *h, const struct hub_group *g,
-                     Pb__MailCopy *copy)
+bool hub_copies_send(struct hub *h, const struct hub_group *g,
+                     Pb__MailCopy *copy, uint64_t waited_ms)
 {
     /* Until the cluster has answered once, the relay knows no revocations, so
      * any sender's token may be revoked. */
     if (h->cluster == 0) {
-        return;
+        return false;
     }
-    const bool overtaken = may_be_overtaken(&g->senders, copy);
-    offer_here(h, g, copy, (struct copy_origin){.maybe_overtaken = overtaken});
+    const struct copy_origin own = {.waited_ms = waited_ms,
+                                    .maybe_overtaken =
+                                        may_be_overtaken(&g->senders, copy)};
+    const bool needs_proof = offer_here(h, g, copy, own);
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
     mail.copy = copy;
     hub_mail_broadcast(h, g, &mail);
+    return needs_proof;
 }
 
 void hub_copies_receive(struct hub *h, const struct hub_group *g,
@@ -497,6 +527,6 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
             .is_mailed = true,
             .maybe_overtaken = location == SENDER_MAY_HAVE_MOVED ||
                                may_be_overtaken(&g->senders, copy)};
-        offer_here(h, g, copy, mailed);
+        (void)offer_here(h, g, copy, mailed);
     }
 }

@@ -87,8 +87,11 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
     const uint64_t revision = resumes ? k->at.revision : first_revision(h, c);
     if (!k->started || gap) {
         const bool is_new = k->client_has_cursor && k->at.stream == 0;
-        k->returned_at = is_new ? 0 : group_revision(c->group->cached);
-        k->foreign_revision = gap && !k->started ? k->at.revision : 0;
+        /* The cursor may be of a recovered cluster, with higher revisions, of
+         * which this relay hasn't heard yet. */
+        const uint64_t read_to = k->started ? 0 : k->at.revision;
+        k->returned_at =
+            is_new ? 0 : max_u64(group_revision(c->group->cached), read_to);
     }
     k->at = (struct catchup_cursor){
         .stream = h->cluster,

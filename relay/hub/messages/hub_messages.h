@@ -60,12 +60,9 @@ struct kept_cursor {
     /* How far those copies have advanced in their senders' order. Owned; NULL
      * if there are none, or if the client checks that order itself. */
     struct copy_marks *marks;
-    /* The group's revision at the start, if the client may have had an earlier
-     * connection; else 0. */
+    /* If the client may have had an earlier connection: the group's revision at
+     * the start, or the hello's cursor if that is higher. Otherwise 0. */
     uint64_t returned_at;
-    /* The revision in the hello's cursor, if that was of another cluster; else
-     * 0. A recovered cluster has higher revisions than the one it replaces. */
-    uint64_t foreign_revision;
     /* hub_kept_start() has run, after the connection's first View. Until then,
      * `at` has the unchecked cursor from the hello. */
     bool started;
@@ -177,9 +174,11 @@ void hub_kept_page(struct hub *h, struct hub_group *g,
 void hub_kept_refused(struct hub *h, struct browser_conn *c);
 
 /* --- hub_copies.c --------------------------------------------------------- */
-/* Offers an early copy to the group's connections, here and at other relays. */
-void hub_copies_send(struct hub *h, const struct hub_group *g,
-                     Pb__MailCopy *copy);
+/* Offers an early copy to the group's connections, here and at other relays.
+ * The sender is known to have waited for its message at `waited_ms`. Returns
+ * true if a connection here needs a newer proof of that. */
+bool hub_copies_send(struct hub *h, const struct hub_group *g,
+                     Pb__MailCopy *copy, uint64_t waited_ms);
 /* Offers another relay's MailCopy to the group's connections here. */
 void hub_copies_receive(struct hub *h, const struct hub_group *g,
                         const Pb__RelayMail *mail);

@@ -33,7 +33,7 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     c->pings++;
     /* The echo will also show that the connection's writes aren't outdated
      * (state/hub_order.h). */
-    hub_order_ping(c);
+    hub_order_ping(h, c);
     c->ping_times[c->pings % HUB_PINGS] = (uint32_t)h->now_ms;
     const uint32_t period_ms = hub_ping_period_ms(h, c);
     c->next_ping_ms = hub_next_ping_ms(h, c, period_ms);
@@ -105,7 +105,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     const struct latency_sample sample = hub_rtt_conn_echoed(h, c, echo->seq);
     /* The connection's queue of writes may wait for an echo (hub_order.h). */
     if (hub_order_echo(c, echo->seq)) {
-        hub_writes_resume(h, c->writes, c->order.since);
+        hub_writes_resume(h, c->writes);
     }
     /* The echo also shows that this connection is still in use, which helps
      * decide whose activity text the device's presence shows. */

@@ -20,13 +20,16 @@
  * hello. So `since` can start at the present revision. But messages inside the
  * hello (n_sends) are older, and may have waited long for a paused relay. With
  * such messages, `since` starts at 0, which proves nothing. */
-void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
+void hub_order_hello(const struct hub *h, struct browser_conn *c,
+                     const Pb__TabHello *hello)
 {
     c->order.since = hello->n_sends == 0 ? group_revision(c->group->cached) : 0;
+    c->order.used_ms = hello->n_sends == 0 ? h->now_ms : 0;
+    c->order.began_ms = h->now_ms;
     c->order.has_former = hello->kept != NULL && hello->kept->stream != 0;
 }
 
-void hub_order_ping(struct browser_conn *c)
+void hub_order_ping(const struct hub *h, struct browser_conn *c)
 {
     struct conn_order *o = &c->order;
     /* An awaited ping isn't replaced. Otherwise a client whose echoes lag by a
@@ -34,6 +37,7 @@ void hub_order_ping(struct browser_conn *c)
     if (o->ping == 0) {
         o->ping = c->pings;
         o->ping_since = max_u64(o->since, group_revision(c->group->cached));
+        o->ping_used_ms = h->now_ms;
     }
 }
 
@@ -49,6 +53,7 @@ bool hub_order_echo(struct browser_conn *c, uint32_t seq)
     o->ping = 0;
     o->paused = false;
     o->since = o->ping_since;
+    o->used_ms = o->ping_used_ms;
     return true;
 }
 
@@ -61,6 +66,7 @@ void hub_order_request_echo(struct hub *h, struct browser_conn *c,
     if (o->ping == 0 || o->ping_since < revision) {
         o->ping = c->pings + 1;
         o->ping_since = max_u64(o->since, revision);
+        o->ping_used_ms = h->now_ms;
         c->next_ping_ms = h->now_ms;
         hub_conn_schedule(h, c);
     }
@@ -127,6 +133,7 @@ struct queue_order hub_order_begin(const struct hub *h,
      * that number their own writes. */
     return (struct queue_order){.source = max_u64(h->o.seed + c->serial, 1),
                                 .since = c->order.since,
+                                .used_ms = c->order.used_ms,
                                 .awaits_echo = c->order.paused,
                                 .is_sole = c->order.is_sole};
 }

@@ -57,6 +57,11 @@ struct conn_order {
     uint64_t since;
     /* The value that `since` gets when the awaited echo comes. */
     uint64_t ping_since;
+    /* The same two proofs by the relay's clock, which also advances during an
+     * outage. */
+    uint64_t used_ms;
+    uint64_t ping_used_ms;
+    uint64_t began_ms; /* when the relay took the hello */
     /* The number of the ping whose echo is awaited, or 0. The echo of a later
      * ping counts, too. */
     uint32_t ping;
@@ -81,6 +86,7 @@ struct conn_order {
 struct queue_order {
     uint64_t source; /* identifies the connection to the cluster */
     uint64_t since;
+    uint64_t used_ms;
     struct order_lateness lateness; /* how often the first job was late */
     uint64_t rival;   /* the source that made it late last, or else its own */
     bool awaits_echo; /* no call starts until hub_writes_resume() */
@@ -116,9 +122,10 @@ struct pipeline_limits {
 };
 
 /* Sets the connection's first `since`. */
-void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello);
+void hub_order_hello(const struct hub *h, struct browser_conn *c,
+                     const Pb__TabHello *hello);
 /* Call it when a ping is sent. */
-void hub_order_ping(struct browser_conn *c);
+void hub_order_ping(const struct hub *h, struct browser_conn *c);
 /* Takes the echo of ping number `seq`. Returns true if that echo was awaited;
  * the caller then calls hub_writes_resume(). */
 MUST_USE bool hub_order_echo(struct browser_conn *c, uint32_t seq);

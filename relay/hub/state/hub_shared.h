@@ -154,8 +154,8 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
  * and frees a write queue that has nothing left to do. `w` may be NULL. */
 void hub_writes_wake(struct hub *h, struct write_queue *w);
 /* Continues a write queue after an echo has proved that the client still used
- * its connection at the revision `since`. `w` may be NULL. */
-void hub_writes_resume(struct hub *h, struct write_queue *w, uint64_t since);
+ * its connection. `w` may be NULL. */
+void hub_writes_resume(struct hub *h, struct write_queue *w);
 /* Builds the request when a write queue's call may start. Returns NULL if no
  * call is to be made now; the queue may then have been freed. */
 ProtobufCMessage *hub_write_begin(struct hub *h,

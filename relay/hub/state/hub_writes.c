@@ -112,6 +112,9 @@ struct write_queue {
     /* The first job is a message that found the cluster unreachable. New
      * messages get their early copies at once. */
     bool awaits_cluster;
+    /* A receiver has connected since the sender's last echo, and gets its early
+     * copies after the next one. */
+    bool copy_awaits_echo;
     /* Two strings in a row: the device's name, and the thumbprint of its key.
      * They are copies, because the connection may end first. */
     char device[];
@@ -326,15 +329,6 @@ void hub_writes_wake(struct hub *h, struct write_queue *w)
     }
 }
 
-void hub_writes_resume(struct hub *h, struct write_queue *w, uint64_t since)
-{
-    if (w != NULL) {
-        w->order.since = since;
-        w->order.awaits_echo = false;
-        hub_writes_wake(h, w);
-    }
-}
-
 void hub_writes_leave(struct hub *h, struct browser_conn *c)
 {
     struct write_queue *w = c->writes;
@@ -508,7 +502,7 @@ static void refuse_later_jobs(struct hub *h, struct write_queue *w,
 
 /* Offers a copy of the job's message. `previous` is the id of the waiting
  * message before it, or 0. messages/hub_copies.c explains this chain. */
-static void send_early_copy(struct hub *h, const struct write_queue *w,
+static void send_early_copy(struct hub *h, struct write_queue *w,
                             struct write_job *job, uint64_t previous)
 {
     h->counts.messages_unkept += !job->copied;
@@ -531,7 +525,8 @@ static void send_early_copy(struct hub *h, const struct write_queue *w,
      * copy is in order. */
     if (previous != 0 || copy.after != UINT64_MAX) {
         copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, job);
-        hub_copies_send(h, w->group, &copy);
+        w->copy_awaits_echo |=
+            hub_copies_send(h, w->group, &copy, w->order.used_ms);
     }
 }
 
@@ -540,7 +535,7 @@ static void send_early_copy(struct hub *h, const struct write_queue *w,
 static void refresh_since(struct hub *h, const struct write_queue *w)
 {
     const uint64_t revision = group_revision(w->group->cached);
-    if (w->conn != NULL && w->order.since < revision) {
+    if (w->conn != NULL && (w->order.since < revision || w->copy_awaits_echo)) {
         hub_order_request_echo(h, w->conn, revision);
     }
 }
@@ -567,6 +562,25 @@ static void copy_waiting_messages(struct hub *h, struct write_queue *w,
         previous = job->id;
         n++;
     }
+    if (w->copy_awaits_echo) {
+        refresh_since(h, w);
+    }
+}
+
+void hub_writes_resume(struct hub *h, struct write_queue *w)
+{
+    if (w == NULL) {
+        return;
+    }
+    w->order.since = w->conn->order.since;
+    w->order.used_ms = w->conn->order.used_ms;
+    w->order.awaits_echo = false;
+    const bool offers_again = w->copy_awaits_echo && w->awaits_cluster;
+    w->copy_awaits_echo = false;
+    if (offers_again) {
+        copy_waiting_messages(h, w, true);
+    }
+    hub_writes_wake(h, w);
 }
 
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,

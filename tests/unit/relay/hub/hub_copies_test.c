@@ -149,10 +149,10 @@ static void a_receiver_that_reconnects_gets_the_copies_again(void **state)
     phone_returns(k, cursor);
     say_forget(k);
     send_to(k, 2, "");
-    say_expect(k, "");
-    kit_wait(k, 3000);
     say_expect(k, "2: delivery from laptop/mail to 1: 1 early\n"
                   "2: delivery from laptop/mail to 1: 2 early\n");
+    kit_wait(k, 3000);
+    say_expect(k, "");
 }
 
 /* Another relay may have confirmed messages that this one doesn't know. */
@@ -728,6 +728,7 @@ static void a_copy_follows_no_message_from_another_relay(void **state)
     k->away = true;
     for (uint64_t ahead = 0; ahead <= 1; ahead++) {
         const hub_conn phone = phone_returns(k, k->revision + ahead);
+        kit_wait(k, 1000);
         say_forget(k);
         mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
                   k->revision);
@@ -751,6 +752,7 @@ static void a_copy_follows_no_message_from_a_newer_cluster(void **state)
         cursor.stream = k->cluster + 1;
         cursor.revision = newer ? k->revision + 1000 : 1;
         const hub_conn phone = phone_returns_with(k, cursor);
+        kit_wait(k, 1000);
         say_forget(k);
         mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
                   k->revision);
@@ -758,6 +760,29 @@ static void a_copy_follows_no_message_from_a_newer_cluster(void **state)
         assert_int_equal(strstr(said, "early") != NULL, newer == 0);
         hub_disconnect(k->hub, phone, k->now_ms);
     }
+}
+
+/* This relay was paused, and now reads a message from a connection that the
+ * laptop may have left. The phone may have its next message from elsewhere. */
+static void a_returned_client_gets_no_copy_from_a_silent_sender(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    kit_answer_pings(k, false);
+    hub_disconnect(k->hub, 2, k->now_ms);
+    kit_wait(k, 20);
+    (void)phone_returns(k, k->revision);
+    k->shelf->refusal = BATON_NO_QUORUM;
+    say_forget(k);
+    send_to(k, 1, "");
+    kit_wait(k, 2500);
+    assert_null(strstr(said->text, "early"));
+
+    kit_answer_pings(k, true);
+    send_to(k, 2, "");
+    kit_wait(k, 2500);
+    assert_non_null(strstr(said->text, "1 early"));
+    assert_non_null(strstr(said->text, "2 early"));
 }
 
 /* Mail from before the phone's return arrives only now. The cluster may have
@@ -776,8 +801,32 @@ static void a_copy_from_before_the_connection_is_withheld(void **state)
     const struct mailed_copy copy = {.from = KIT_OTHER_LEASE, .id = 1};
     mail_copy(k, &copy, session);
     assert_null(strstr(said->text, "early"));
-    /* If the message still waits, its relay offers it again. */
+    /* This relay may have lagged, so only the phone's attach counts. */
     mail_copy(k, &copy, returned);
+    assert_null(strstr(said->text, "early"));
+    /* If the message still waits, its relay offers it again. */
+    assert_true(k->revision > returned);
+    mail_copy(k, &copy, k->revision);
+    assert_non_null(strstr(said->text, "early"));
+}
+
+/* A relay that wakes up finds old mail before any attach can succeed. Only
+ * later can it tell that the cluster is away. */
+static void mailed_copies_wait_for_the_attach(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    (void)kit_open_elsewhere(k, "alice", "tablet", "app");
+    kit_wait(k, 100);
+    hub_disconnect(k->hub, 2, k->now_ms);
+    k->away = true;
+    phone_returns(k, k->revision);
+    say_forget(k);
+    const struct mailed_copy copy = {.from = KIT_OTHER_LEASE, .id = 1};
+    mail_copy(k, &copy, k->revision);
+    assert_null(strstr(said->text, "early"));
+    kit_wait(k, 1000);
+    mail_copy(k, &copy, k->revision);
     assert_non_null(strstr(said->text, "early"));
 }
 
@@ -932,9 +981,11 @@ int main(void)
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
         TEST(a_copy_follows_no_message_from_a_newer_cluster),
+        TEST(a_returned_client_gets_no_copy_from_a_silent_sender),
         TEST(copies_from_two_relays_stay_in_order),
         TEST(a_new_tab_doesnt_reorder_the_copies),
         TEST(a_copy_from_before_the_connection_is_withheld),
+        TEST(mailed_copies_wait_for_the_attach),
         TEST(a_kept_message_behind_a_later_copy_becomes_a_gap),
         TEST(a_repeat_behind_an_unconfirmed_message_is_withheld),
     };
