@@ -252,9 +252,26 @@ static uint64_t try_send(struct baton *b, struct call *c, uint64_t now_ms)
     return call_wake_ms(&c->state);
 }
 
+/* A call's timeout may be shorter than an attempt's, especially on a link that
+ * once was slow. Its node must not get all later calls, too. The link stays
+ * open, because so short a wait proves no fault. */
+static void note_timeout(struct baton *b, const struct call *c, uint64_t now_ms)
+{
+    const uint32_t at = c->state.endpoint;
+    if (!c->state.in_flight || c->place == PLACE_NODE) {
+        return;
+    }
+    probes_overdue(b, at);
+    if (c->place == PLACE_ANY) {
+        route_no_leader(&b->route, at);
+        route_alone(&b->route, at, now_ms);
+    }
+}
+
 static void step_call(struct baton *b, struct call *c, uint64_t now_ms)
 {
     if (now_ms >= c->state.deadline_ms) {
+        note_timeout(b, c, now_ms);
         give_up(b, c);
         return;
     }

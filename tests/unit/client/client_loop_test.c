@@ -286,6 +286,41 @@ static void an_old_answer_keeps_no_link(void **state)
     assert_true(!links[1].up || links[1].dialed_ms > links[0].dialed_ms);
 }
 
+/* Each read ends before its attempt counts as stuck. Without a lease, nothing
+ * else notices that the first node has gone silent. */
+static void short_reads_leave_a_silent_node(void **state)
+{
+    (void)state;
+    const struct baton_query q = {.scope = {"acme", "alice", NULL}};
+    uint64_t tag = 1;
+    struct baton_call call = {.tag = tag};
+    assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
+    (void)fakes_await(BATON_DONE, tag);
+    fakes[0].silent = true;
+    call.timeout_ms = 300;
+    while (fake_count(&fakes[1], PB__CLIENT_REQUEST__OP_GET_EVENTS) == 0) {
+        call.tag = ++tag;
+        assert_true(tag < 40);
+        assert_int_equal(baton_events(client, &call, &q, NULL), BATON_OK);
+        (void)fakes_await(BATON_DONE, tag);
+    }
+}
+
+/* The same for calls that only the Raft leader answers. */
+static void short_calls_leave_a_silent_leader(void **state)
+{
+    (void)state;
+    const struct baton_query q = {.scope = {"acme", "alice", NULL}};
+    struct baton_call call = {.tag = 1};
+    while (fake_count(&fakes[1], PB__CLIENT_REQUEST__OP_GET_LEADER) == 0) {
+        assert_true(call.tag < 40);
+        assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
+        (void)fakes_await(BATON_DONE, call.tag++);
+        fakes[0].silent = true;
+        call.timeout_ms = 300;
+    }
+}
+
 static void no_quorum_is_reported_by_the_deadline(void **state)
 {
     (void)state;
@@ -489,6 +524,8 @@ int main(void)
         cmocka_unit_test(a_lease_that_is_gone_is_closed),
         WITH_NODES(unanswered_is_unknown),
         WITH_NODES(an_old_answer_keeps_no_link),
+        WITH_NODES(short_reads_leave_a_silent_node),
+        WITH_NODES(short_calls_leave_a_silent_leader),
         WITH_NODES(no_quorum_is_reported_by_the_deadline),
         WITH_NODES(no_node_is_reachable),
         WITH_NODES(another_cluster_takes_its_place),
