@@ -67,7 +67,6 @@ static void fill_open(struct browser *b, uint32_t i, struct tab_opening *out)
 static void open_tab(struct browser *b, uint32_t i)
 {
     struct tab_opening o;
-    b->tabs[i].opened_ms = b->now_ms;
     b->tabs[i].open = true;
     b->tabs[i].frozen = false;
     b->tabs[i].heard = false;

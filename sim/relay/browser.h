@@ -39,7 +39,6 @@ struct browser_tab {
     bool frozen;
     bool seated; /* the relay has named its session since the last TabOpen */
     uint64_t session;
-    uint64_t opened_ms;          /* not changed by a reconnect */
     uint64_t since_ms;           /* time of its TabOpen */
     struct browser_lead lead[2]; /* of its device, and of its group */
 };

@@ -436,21 +436,6 @@ void page_oracle_map(struct page_oracle *o, const struct sim_page *p)
 
 /* --- P3, P4: messages and activity ---------------------------------------- */
 
-/* The exception of promise 56. An old library's own message has no receiver
- * until a second tab opens, which may then get it after a later message. */
-static bool is_before_receiver(const struct page_oracle *o,
-                               const struct sim_page *p,
-                               const struct page_note *n, const Pb__Delivery *d)
-{
-    const struct browser *b = &p->browser;
-    bool all_later = p->old && n->by.id == p->author.id && d->n_tabs > 0;
-    for (size_t i = 0; all_later && i < d->n_tabs; i++) {
-        const uint64_t age_ms = b->now_ms - b->tabs[d->tabs[i] - 1].opened_ms;
-        all_later = age_ms * SIM_MS < o->world->now_us - n->made_us;
-    }
-    return all_later;
-}
-
 void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
                          uint32_t note, const Pb__Delivery *d)
 {
@@ -461,9 +446,7 @@ void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
         if (o->notes[at].heard_by[page] != p->author.id) {
             continue;
         }
-        if (at != note && is_before_receiver(o, p, n, d)) {
-            o->world->coverage.excused_message_before_tab++;
-        } else if (at != note && looked_new(o, n, d->revision)) {
+        if (at != note && looked_new(o, n, d->revision)) {
             o->world->coverage.excused_write_held++;
         } else {
             sim_world_fail(o->world, SIM_UNSAFE, "P3",

@@ -269,14 +269,16 @@ static uint64_t newest_unread(const struct browser_conn *c)
  *
  * - That message may be a later one of the same sender, which the client got
  *   from another relay while the copy was under way.
- * - It may be the copied message itself, if that is a repeat. A receiver that
- *   started after that message doesn't know its id, but may have later
- *   messages of the sender. */
+ * - It may be the copied message itself, if the cluster's answer was lost or
+ *   the sender repeats the message. A client that passed it without getting it,
+ *   because no receiving tab was open yet, doesn't know its id, but may have
+ *   later messages of the sender. */
 static bool may_follow_unread(const struct browser_conn *c,
                               const Pb__MailCopy *copy)
 {
     const uint64_t unread = newest_unread(c);
     return (copy->later_from != 0 && unread >= copy->later_from) ||
+           (copy->kept_from != 0 && unread >= copy->kept_from) ||
            (copy->after < unread && may_be_repeat(c->group, copy));
 }
 

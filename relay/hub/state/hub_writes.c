@@ -511,6 +511,7 @@ static void send_early_copy(struct hub *h, struct write_queue *w,
     copy.previous = previous;
     copy.after = max_u64(job->after, w->confirmed);
     copy.since = job->since;
+    copy.kept_from = job->sent_revision == 0 ? 0 : job->sent_revision + 1;
     /* A receiver that has a message from `later_from` on knows that this copy
      * may be overtaken. The sender's later messages go through another
      * connection, and so after the last proof that it used this one
