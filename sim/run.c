@@ -391,31 +391,17 @@ static bool await_steady_leaders(struct sim_world *w)
     return w->failure.verdict == SIM_PASS;
 }
 
-/* Waits until no write or message is left. Simulated nodes keep so few dedup
- * records that all may give way within a slow round trip. The writes on that
- * link are then refused as late, and need another round trip. */
-static bool await_delivery(struct sim_world *w, uint64_t promised_us)
+/* Waits until no write or message is left. */
+static bool await_delivery(struct sim_world *w, uint64_t until_us)
 {
-    const uint64_t trip_us = lasting_slowest_trip_us(w);
-    const uint64_t watch_us = lasting_watch_detour_us(w);
-    uint64_t until_us = promised_us;
-    uint64_t trip_end_us = w->now_us + trip_us;
-    uint64_t revision = oracle_committed(w); /* when that trip began */
-    while (!relay_world_delivered(
-        w->relays,
-        (struct delivery_deadlines){until_us, until_us + watch_us})) {
+    const struct delivery_deadlines deadlines = {
+        until_us, until_us + lasting_watch_detour_us(w)};
+    while (!relay_world_delivered(w->relays, deadlines)) {
         if (w->failure.verdict != SIM_PASS || !go_on(w, 100 * SIM_MS)) {
             return false;
         }
-        if (w->now_us >= trip_end_us) {
-            until_us += sim_world_dedups_horizon(w) > revision ? trip_us : 0;
-            trip_end_us = w->now_us + trip_us;
-            revision = oracle_committed(w);
-        }
     }
     w->coverage.excused_watch_slow_link += w->now_us >= until_us + 100 * SIM_MS;
-    w->coverage.excused_write_displaced +=
-        until_us > promised_us && w->now_us >= promised_us + 100 * SIM_MS;
     return true;
 }
 

@@ -211,7 +211,8 @@ static uint64_t slowest_trip_below(const struct sim_world *w, uint64_t limit_us)
     return slowest_us;
 }
 
-uint64_t lasting_slowest_trip_us(const struct sim_world *w)
+/* Returns the longest round trip of a link that is slow but works; 0: none. */
+static uint64_t slowest_trip_us(const struct sim_world *w)
 {
     return slowest_trip_below(w, SLOW_TRIP_US);
 }
@@ -219,14 +220,14 @@ uint64_t lasting_slowest_trip_us(const struct sim_world *w)
 uint64_t lasting_watch_detour_us(const struct sim_world *w)
 {
     return slowest_trip_below(w, WATCHER_SILENCE_MS * SIM_MS) -
-           lasting_slowest_trip_us(w);
+           slowest_trip_us(w);
 }
 
 uint64_t lasting_detours_us(const struct sim_world *w)
 {
     /* A page's waiting messages are kept one after the other. */
     return (max_u64(w->options.relays_n, 2) - 2) * FURTHER_RELAY_US +
-           PAGE_WAITING_MAX * lasting_slowest_trip_us(w);
+           PAGE_WAITING_MAX * slowest_trip_us(w);
 }
 
 bool lasting_defeats_leases(struct sim_world *w)

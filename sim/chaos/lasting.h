@@ -15,8 +15,6 @@
 int64_t lasting_core(struct sim_world *w, struct sim_random *r);
 /* Breaks the nodes outside the set `core`, and all relays but one. */
 void lasting_break(struct sim_world *w, int64_t core);
-/* Returns the longest round trip of a link that is slow but works; 0: none. */
-uint64_t lasting_slowest_trip_us(const struct sim_world *w);
 /* Returns the time that promise 90 adds for further broken relays, and for
  * links that are slow but work. */
 uint64_t lasting_detours_us(const struct sim_world *w);

@@ -259,8 +259,6 @@
     X(excused_write_held)                                                      \
     X(excused_watch_slow_link)                                                 \
     X(excused_holder_waits)                                                    \
-    X(excused_write_displaced)                                                 \
-    X(excused_message_before_tab)                                              \
     X(excused_append_split)                                                    \
     X(excused_stalled_disk)                                                    \
     X(excused_ttl_too_short)                                                   \

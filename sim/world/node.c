@@ -88,6 +88,18 @@ uint32_t sim_node_drift_ppm(const struct sim_options *o)
     return (uint32_t)min_u64(max_u64(o->drift_ppm, 1000), 100000);
 }
 
+/* A tight pool runs short, and keeps only 8 dedup records where a real node
+ * keeps 131,072. A writer without a record needs another round trip, so on a
+ * link that stays slow, those few records would limit the write rate. Worlds
+ * with lasting faults therefore get 64, which are still evicted often. */
+static uint32_t shared_pool_bytes(const struct sim_options *o)
+{
+    if (!o->shared_tight) {
+        return 2u << 20;
+    }
+    return o->lasting ? 8 * SIM_TIGHT_BYTES : SIM_TIGHT_BYTES;
+}
+
 struct registry_limits sim_node_registry_limits(const struct sim_options *o)
 {
     /* A sixteenth is for partitions, and a namespace gets only a share. */
@@ -104,8 +116,7 @@ struct registry_limits sim_node_registry_limits(const struct sim_options *o)
         .session_extras_n = 4096,
         /* A worker that stops leaves a state in each of its partitions. */
         .states_n = o->jobs ? 4 * SIM_PARTITIONS_MAX : 64,
-        /* so that a small pool runs short, too */
-        .shared_bytes = o->shared_tight ? SIM_TIGHT_BYTES : 2u << 20,
+        .shared_bytes = shared_pool_bytes(o),
     };
 }
 
