@@ -285,7 +285,7 @@ static ProtobufCMessage *read_message(const struct json_reader *r,
     if (m == NULL) {
         return NULL;
     }
-    type->message_init(m);
+    protobuf_c_message_init(type, m);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach((json_t *)(uintptr_t)object, key, value)

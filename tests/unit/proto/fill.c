@@ -196,7 +196,7 @@ static ProtobufCMessage *fill(struct filler *f,
                               const ProtobufCMessageDescriptor *type)
 {
     uint8_t *base = take(f->arena, type->sizeof_message);
-    type->message_init((ProtobufCMessage *)base);
+    protobuf_c_message_init(type, base);
     uint32_t in_oneof = members_n(type);
     uint32_t member = 0;
     uint32_t variant = f->variant;

@@ -108,7 +108,7 @@ static ProtobufCMessage *nonsense(struct kit *k, struct arena *a,
 {
     uint8_t *m = arena_alloc(a, type->sizeof_message);
     assert_non_null(m);
-    type->message_init((ProtobufCMessage *)(void *)m);
+    protobuf_c_message_init(type, m);
     /* Prefer operations to hello, token and echo, which mostly end the
      * connection. */
     uint64_t one = kit_random(k, type->n_fields);
