@@ -95,17 +95,35 @@ static void accept_offer(struct baton *b, const struct own_session *m,
     (void)call_make_own(b, &command.base, FOR_NOBODY);
 }
 
-bool news_is_known(const struct own_sessions *ms, const struct event_node *n)
+/* False: the answer that tells the program of the session may still come. */
+static bool is_known(const struct own_sessions *ms, const struct event_node *n)
 {
     return ms->opening_n == 0 || n->event.session <= ms->answered_max;
+}
+
+void news_release(struct baton *b, uint64_t attached)
+{
+    struct list_node *next = NULL;
+    for (struct list_node *at = list_first(&b->events.buffered); at != NULL;
+         at = next) {
+        struct event_node *n = LIST_OWNER(at, struct event_node, node);
+        next = list_after(&b->events.buffered, at);
+        if (n->event.session == attached || is_known(&b->own, n)) {
+            list_remove(at);
+            event_push(b, n);
+        }
+    }
 }
 
 void news_push(struct baton *b, const struct own_session *m,
                struct event_node *n)
 {
-    /* The program knows a session that it attached by its id. It may have to
-     * stop leading, so don't wait. */
-    if (m->attachment > 1 || news_is_known(&b->own, n)) {
+    if (is_known(&b->own, n)) {
+        event_push(b, n);
+    } else if (m->attachment > 1) {
+        /* The program knows a session that it attached by its id. It may have
+         * to stop leading, so don't wait. */
+        news_release(b, n->event.session);
         event_push(b, n);
     } else {
         list_append(&b->events.buffered, &n->node);

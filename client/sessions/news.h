@@ -34,10 +34,13 @@ uint64_t news_hash_scope(const char *namespace_name, const char *group,
 struct event_node *news_event(enum baton_event_type type,
                               const struct own_session *m,
                               const struct news *news);
-/* False: the answer that tells the program of the session may still come. */
-bool news_is_known(const struct own_sessions *ms, const struct event_node *n);
-/* Queues the event, or holds it back until that answer. */
+/* Queues the event. If the answer that tells the program of the session may
+ * still come, the event is held back until then. The events of one session
+ * always keep their order. */
 void news_push(struct baton *b, const struct own_session *m,
                struct event_node *n);
+/* Queues the held events that need no answer any more, and all those of the
+ * session `attached`, unless that is 0. */
+void news_release(struct baton *b, uint64_t attached);
 
 #endif

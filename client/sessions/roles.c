@@ -73,16 +73,7 @@ void roles_opened(struct baton *b, uint64_t id)
         grant_again(b, late->partitions.entries[i].value);
     }
     ms->answered_max = max_u64(ms->answered_max, id);
-    struct list_node *next = NULL;
-    for (struct list_node *at = list_first(&b->events.buffered); at != NULL;
-         at = next) {
-        struct event_node *n = LIST_OWNER(at, struct event_node, node);
-        next = list_after(&b->events.buffered, at);
-        if (news_is_known(ms, n)) {
-            list_remove(at);
-            event_push(b, n);
-        }
-    }
+    news_release(b, 0);
 }
 
 /* --- news from the cluster ------------------------------------------------ */
@@ -219,6 +210,7 @@ static void ask_session(struct baton *b, uint64_t session)
 void roles_attached(struct baton *b, uint64_t session)
 {
     const struct own_session *known = own_session_find(&b->own, session);
+    news_release(b, session);
     if (known == NULL) {
         ask_session(b, session);
     } else if (b->repeats_grants) {

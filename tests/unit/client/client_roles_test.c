@@ -634,6 +634,42 @@ static void attached_sessions_need_no_answer(void **state)
     expect_nothing();
 }
 
+/* The answer to the open is lost, so the program attaches the session by its
+ * name. A change of role that came after the grant would end that grant. */
+static void a_grant_doesnt_overtake_held_events(void **state)
+{
+    (void)state;
+    opening();
+    Pb__Event e = about(PB__EVENT_KIND__SESSION_OPENED, 10, 10);
+    tell(&e);
+    expect_nothing();
+    e = about(PB__EVENT_KIND__SESSION_ATTACHED, 20, 10);
+    e.attachment = 2;
+    tell(&e);
+    e = about(PB__EVENT_KIND__GRANTED, 21, 10);
+    tell(&e);
+    opened(0);
+    expect(BATON_ROLE, 10, 0);
+    expect(BATON_GRANTED, 10, 21);
+    expect_nothing();
+}
+
+/* The same, but the attach is answered before the watch reports it. */
+static void a_repeated_grant_doesnt_overtake_held_events(void **state)
+{
+    (void)state;
+    client_repeat_grants(b);
+    opening();
+    open_and_grant(10);
+    expect_nothing();
+    attached_here(10);
+    opened(0);
+    expect(BATON_ROLE, 10, 0);
+    expect_grant("", 0);
+    expect_grant(GRANT_REPEATED, 0);
+    expect_nothing();
+}
+
 /* Openings overlap all the time, and none delays the events of the others. */
 static void overlapping_opens_delay_no_events(void **state)
 {
@@ -753,6 +789,8 @@ int main(void)
         WITH(a_session_that_the_watch_shows_later_stays),
         WITH(known_sessions_need_no_answer),
         WITH(attached_sessions_need_no_answer),
+        WITH(a_grant_doesnt_overtake_held_events),
+        WITH(a_repeated_grant_doesnt_overtake_held_events),
         WITH(overlapping_opens_delay_no_events),
         WITH(an_opening_without_an_answer_holds_nothing_back),
         WITH(held_events_are_freed_at_the_end),
