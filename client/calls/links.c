@@ -38,6 +38,8 @@ bool links_ready(struct baton *b, uint32_t at, uint64_t now_ms)
         };
         if (l->timed_out && !has_fast_link(b)) {
             options.round_trip_max_ms = (uint32_t)round_trip_max_ms(b);
+        }
+        if (l->timed_out) {
             route_dials_slowly(&b->route, at);
             b->calls.changed = true;
         }

@@ -4,7 +4,8 @@
  * Timeouts are short, so that a client leaves a dead node quickly. A slow link
  * would never meet them, so they adapt as TCP's do (RFC 6298): a dial that has
  * timed out gets more time when it is repeated, and a request gets at least
- * twice the measured round trip. The lease's TTL limits both. */
+ * twice the measured round trip. The lease's TTL limits both. No request waits
+ * for such a repeated dial while another endpoint may serve it. */
 #ifndef CLIENT_CALLS_LINKS_H
 #define CLIENT_CALLS_LINKS_H
 

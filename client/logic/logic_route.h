@@ -32,8 +32,8 @@ struct route_endpoint {
     /* A learned address, which may be unreachable from here. It is chosen only
      * while it is up, so that no request waits for its dial. */
     bool learned;
-    /* A dial with an extended timeout is under way. The node may well be dead,
-     * so requests try the other endpoints meanwhile. */
+    /* A dial is under way, and the previous one timed out. The node may well be
+     * dead, so requests try the other endpoints meanwhile. */
     bool dials_slowly;
 };
 
