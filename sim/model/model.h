@@ -97,6 +97,7 @@ struct model_entry {
 struct model_fault {
     char rule[8]; /* "": no fault */
     char text[300];
+    bool released; /* a known bug, which entries of older versions must keep */
 };
 
 struct model;

@@ -53,6 +53,9 @@ struct model_scope {
     /* it should have given way in an entry that had granted already */
     bool idle_deferred;
     bool apart; /* a device: its delegate may be another tab than its holder */
+    /* A device: the last entry that closed one of its sessions under the rules
+     * for backups from before COMMAND_VERSION_SWEPT_BACKUP. */
+    uint64_t closed_by_older;
 };
 
 struct model_handed {

@@ -141,7 +141,11 @@ static void take(struct sim_node *n, Pb__Event *const *events, size_t events_n)
         relay_world_take_entry(n->world->relays, &e);
     tenants_relay_entry(n->world->tenants, &of_relays);
     if (!model_take(o->model, &e, &fault)) {
-        sim_world_fail(n->world, SIM_UNSAFE, fault.rule, "%s", fault.text);
+        /* The released bug breaks invariants, so later checks mean nothing. */
+        n->world->coverage.excused_backup_older_rules += fault.released;
+        sim_world_fail(n->world, fault.released ? SIM_VACUOUS : SIM_UNSAFE,
+                       fault.rule, "%s%s", fault.text,
+                       fault.released ? "; older releases do that, too" : "");
     }
     tenants_entry(n->world->tenants, &e, model_counted(o->model));
     if (n->world->shared != NULL) {

@@ -90,6 +90,18 @@ static void check_member(struct model *m, const struct chosen *c,
                 (unsigned long long)s->id, s->now.score.low);
 }
 
+/* True if this entry may have the bug of releases up to 0.5.0: it closed
+ * sessions of the group's leading device and of `device`, and then considered
+ * only the former as the backup. */
+static bool may_be_overlooked(const struct model *m, const struct chosen *c,
+                              const struct model_scope *device)
+{
+    return c->holder != NULL && c->scope->epoch < m->revision &&
+           device->closed_by_older == m->revision &&
+           m->scopes[c->holder->group][c->holder->device].closed_by_older ==
+               m->revision;
+}
+
 /* In a group's scope, a device is represented by its delegate. It was passed
  * over if that is true of each session that can be the delegate. An idle holder
  * isn't the delegate beside a session with work. */
@@ -108,7 +120,11 @@ static void check_device(struct model *m, const struct chosen *c,
         }
         stands = s;
     }
+    const bool was_right = m->fault->rule[0] == '\0';
     check_member(m, c, model_is_idle(holder, true) ? stands : holder);
+    if (was_right && m->fault->rule[0] != '\0') {
+        m->fault->released = may_be_overlooked(m, c, device);
+    }
 }
 
 static void check_devices(struct model *m, const struct chosen *c)

@@ -111,7 +111,15 @@ static void leave(struct model_scope *device, uint32_t place)
     device->members_n = left;
 }
 
-static void on_session(struct model *m, const Pb__Event *e)
+static bool has_older_backup_rules(const struct model_entry *entry)
+{
+    return entry->command != NULL &&
+           entry->command->version >= COMMAND_VERSION_GROUPS_LAST &&
+           entry->command->version < COMMAND_VERSION_SWEPT_BACKUP;
+}
+
+static void on_session(struct model *m, const struct model_entry *entry,
+                       const Pb__Event *e)
 {
     struct model_session *s = model_session_of(m, e->session);
     if (s == NULL) {
@@ -122,7 +130,11 @@ static void on_session(struct model *m, const Pb__Event *e)
     model_touch(m, s);
     if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
         s->live = false;
-        leave(&m->scopes[s->group][s->device], (uint32_t)(s - m->sessions));
+        struct model_scope *device = &m->scopes[s->group][s->device];
+        leave(device, (uint32_t)(s - m->sessions));
+        if (has_older_backup_rules(entry)) {
+            device->closed_by_older = m->revision;
+        }
     } else if (e->kind == PB__EVENT_KIND__SESSION_DETACHED) {
         s->now.detached = true;
     } else if (e->kind == PB__EVENT_KIND__DEMOTED) {
@@ -242,7 +254,7 @@ void model_told(struct model *m, const struct model_entry *entry,
     case PB__EVENT_KIND__SESSION_ATTACHED:
     case PB__EVENT_KIND__SESSION_CLOSED:
     case PB__EVENT_KIND__DEMOTED:
-        on_session(m, e);
+        on_session(m, entry, e);
         break;
     case PB__EVENT_KIND__GRANTED:
     case PB__EVENT_KIND__VACATED:

@@ -253,6 +253,7 @@
     X(excused_state_unsent)                                                    \
     X(excused_state_erased)                                                    \
     X(excused_state_older_rules)                                               \
+    X(excused_backup_older_rules)                                              \
     X(excused_waiter_away)                                                     \
     X(excused_waiter_overtaken)                                                \
     X(excused_session_erased)                                                  \

@@ -225,6 +225,35 @@ def verdicts(folder):
         equal(text, (code, json.loads(out)['verdict']), wanted)
 
 
+def bug_of_older_releases(folder):
+    """A lease ends with sessions of two devices, and command version 8 then
+    keeps a worse backup. That run is vacuous, and the present version passes.
+    """
+    text = (
+        'scenario "older-backup"\n'
+        'nodes 3 spares 0\n'
+        'clients 5 rate 75 tabs 6\n'
+        'set election 284ms heartbeat 71ms ttl 5590ms drift 4969ppm\n'
+        'set namespaces 1 groups 2 devices 3 lease-reads off\n'
+        'set delay 1996us..1996us disk 1045us..1045us\n'
+        'set checkpoint 199 keep 44 chunk 0\n'
+        'set queue 8388608 events 25 sessions 2048 inflight 11\n'
+        'set crowd 95 choosy off commands 8 shared 0 tight off idle on\n'
+        'seeds 99585578579\n'
+        'set http 23\n'
+        'last 2217964us\n'
+        'settle off\n'
+        'at 2s cut n1 -> n3\n'
+        'at 2070ms flaky n1 -> n2 loss 1000 twice 0 reorder 0\n'
+        'at 2100ms stop c0\n'
+        'at 2200ms mend n1 -> n3\n')
+    code, out, _ = sim('run', scenario(folder, text), folder=folder)
+    must(code == 3 and out.startswith('vacuous: S12')
+         and 'older releases do that, too' in out, out)
+    present = scenario(folder, text.replace('commands 8', 'commands 12'))
+    equal('exit code', sim('run', present, folder=folder)[0], 0)
+
+
 def time_without_answers(folder):
     """The output has the time without an answer, and the expectation failed
     in that time."""
@@ -500,6 +529,7 @@ def kill_leaves_no_files(_folder):
 if __name__ == '__main__':
     sys.exit(run_in_folders(mistakes, wrong_use, worst_seed_counts,
                             steps_without_effect, verdicts,
+                            bug_of_older_releases,
                             time_without_answers, elected_again, again,
                             tutorial, partition_guide, names_stay,
                             other_faults_stay, load_off,
